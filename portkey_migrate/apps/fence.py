@@ -141,10 +141,7 @@ class LabelFence(Fence):
 
     kind = "label-fence"
     verbs = ("get", "patch")
-
-    @property
-    def undoes_any_value(self) -> bool:
-        return True  # somebody may have removed the label, which closes the fence
+    undoes_any_value = True  # somebody may have removed the label, which closes the fence
 
     @property
     def _switch(self) -> str:

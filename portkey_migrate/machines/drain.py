@@ -13,12 +13,11 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref, Side, value_at
+from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
-from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import count, shell_word
-from portkey_migrate.machines.nodes import leaves_talos
+from portkey_migrate.machines.nodes import NodeStep
 
 
 def _left_on_node(ref: Ref, context: Context) -> Observation:
@@ -30,34 +29,35 @@ def _left_on_node(ref: Ref, context: Context) -> Observation:
     return context.get(ref)
 
 
-class Drain(Step):
-    """Evicts one Pod after the other, as their disruption budgets allow it."""
+class _OfDrain(NodeStep):
+    """Ends Pods of the node, one with each call."""
 
-    kind = "drain"
-    name_format = "drain:{side}/{node}"
-    #: Pods do not return to a node: the scheduler places new ones.
+    #: Pods do not return to a node: their controllers create new ones, which the scheduler places.
     undoes_nothing = True
-    timeout = 1800.0  # a budget may have to wait until a Pod is ready on another node
     repeats = True
     waits_after_conflict = True
-    side: Side
-    node: str
+
     asks: tuple[str, ...] = ("drained-pods-come-back",)
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Drain", "", self.node)
 
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        return [("create", self.ref(context))]
-
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         return _left_on_node(ref, context)
 
+
+class Drain(_OfDrain):
+    """Evicts one Pod after the other, as their disruption budgets allow it."""
+
+    kind = "drain"
+    name_format = "drain:{side}/{node}"
+    timeout = 1800.0  # a budget may have to wait until a Pod is ready on another node
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [("create", self.ref(context))]
+
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"pods": []}
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return leaves_talos(self.side, self.node, recorded_changes)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         left = _left_on_node(change.ref, context).object or {}
@@ -75,28 +75,15 @@ class Drain(Step):
         )
 
 
-class RestartPod(Step):
+class RestartPod(_OfDrain):
     """Deletes the Pods whose disruption budget can never be met, one after the other. Their apps are down until a new Pod is ready elsewhere."""
 
     kind = "restart-pod"
     name_format = "restart-pods:{side}/{node}"
-    #: A deleted Pod is replaced by its controller.
-    undoes_nothing = True
     timeout = 600.0
-    repeats = True
-    waits_after_conflict = True
-    side: Side
-    node: str
-    asks: tuple[str, ...] = ("drained-pods-come-back",)
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Drain", "", self.node)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [("delete", Ref(self.side, "Pod", "", ""))]
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return _left_on_node(ref, context)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         blocked = (_left_on_node(change.ref, context).object or {})["blocked"]
@@ -104,9 +91,6 @@ class RestartPod(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"blocked": []}
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return leaves_talos(self.side, self.node, recorded_changes)
 
 
 # ---- checks ----

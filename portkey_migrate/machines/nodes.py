@@ -13,22 +13,28 @@ from portkey_migrate.core.steps import Step
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
 
 
-class Cordon(Step):
-    """No new Pods on a node."""
+class NodeStep(Step):
+    """A step that takes a node out of either cluster."""
 
-    kind = "cordon"
-    name_format = "cordon:{side}/{node}"
     side: Side
     node: str
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Node", "", self.node)
 
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        """A rollback has to take the machine out of the new cluster, which it can have joined as soon as it had a configuration."""
+        return self.side == "target" and f"apply-config:{self.node}" in recorded_changes
+
+
+class Cordon(NodeStep):
+    """No new Pods on a node."""
+
+    kind = "cordon"
+    name_format = "cordon:{side}/{node}"
+
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return {"spec.unschedulable": True} if observed.object is not None else None
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return leaves_talos(self.side, self.node, recorded_changes)
 
 
 class RemoveEtcdMember(Step):
@@ -51,7 +57,7 @@ class RemoveEtcdMember(Step):
         return {_REMOVE: "true"}
 
 
-class DeleteNode(Step):
+class DeleteNode(NodeStep):
     """Deletes a Node whose machine is off. K3s keeps it until its etcd member is removed."""
 
     kind = "delete-node"
@@ -60,17 +66,9 @@ class DeleteNode(Step):
     undoes_nothing = True
     timeout = 300.0
     verbs = ("get", "delete")
-    side: Side
-    node: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Node", "", self.node)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return leaves_talos(self.side, self.node, recorded_changes)
 
 
 class RestoreLabelsAndTaints(Step):
@@ -111,8 +109,3 @@ class RestoreLabelsAndTaints(Step):
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return DeleteNode("source", self.node).name in recorded_changes
-
-
-def leaves_talos(side: Side, node: str, recorded_changes: Mapping[str, Change]) -> bool:
-    """Whether a rollback has to take this machine out of the new cluster. It can have joined as soon as it had a configuration."""
-    return side == "target" and f"apply-config:{node}" in recorded_changes

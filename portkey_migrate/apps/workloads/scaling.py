@@ -174,14 +174,11 @@ class KeepOff(Suspend):
     """
 
     kind = "keep-off"
+    undoes_any_value = True
 
     @property
     def name(self) -> str:
         return f"keep-off:{self._place}"
-
-    @property
-    def undoes_any_value(self) -> bool:
-        return True
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [(verb, self.ref(context)) for verb in ("get", "annotate")]

@@ -95,16 +95,13 @@ class Follow(OfCluster):
     timeout = 24 * 3600.0
     send_timeout = 300.0
     needs_target = True
+    required_checks = ("only-the-sender-takes-writes",)
     host: str = ""  # the Service that leads to the other side
     tries_room: bool = False  # as in `ReplicatedCluster`
 
     @property
     def copies_back(self) -> bool:
         return self.side == "source"
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        return ("only-the-sender-takes-writes",)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         parts = [(verb, Ref(self.side, kind, self.namespace, "")) for kind in ("Job", "PersistentVolumeClaim") for verb in ("list", "delete")]
@@ -132,14 +129,11 @@ class StopWrites(OfCluster):
 
     kind = "stop-writes"
     timeout = 300.0
+    undoes_any_value = True
 
     @property
     def copies_back(self) -> bool:
         return self.side == "target"
-
-    @property
-    def undoes_any_value(self) -> bool:
-        return True
 
     def ref(self, context: Context) -> Ref:
         return self.on(self.side)

@@ -129,16 +129,13 @@ class RestoreVolume(TryRestore):
 
     kind = "restore-volume"
     name_format = "{kind}:{namespace}/{claim}"
+    effect = "copies:target"
     what: ClassVar[str] = RESTORE
     copy: str = LAST
 
     def sent_only(self, context: Context) -> Fields:
         """The app does not exist on Talos yet. Where its Pods can run is read from the workload on K3s."""
         return {**super().sent_only(context), "place": place_of_app(context, "source", self.namespace, self.claim)}
-
-    @property
-    def effect(self) -> str:
-        return "copies:target"
 
 
 class EndExport(Step):

@@ -24,13 +24,10 @@ class RestorePoint(Step):
     name_format = "restore-point-{tag}:ceph/{image}"
     undoes_nothing = True
     verbs = ()
+    effect = "keeps-snapshot:source"
     pool: str
     image: str
     tag: str  # t0: during the move; rb: during a rollback
-
-    @property
-    def effect(self) -> str:
-        return "keeps-snapshot:source"
 
     def ref(self, context: Context) -> Ref:
         return Ref("ceph", "Snapshot", self.pool, f"{self.image}@{context.key}-{self.tag}")
@@ -52,11 +49,8 @@ class Blocklist(Step):
     kind = "blocklist"
     name_format = "blocklist:ceph/{image}"
     verbs = ()
+    effect = "blocks-writer:source"
     image: str
-
-    @property
-    def effect(self) -> str:
-        return "blocks-writer:source"
 
     def ref(self, context: Context) -> Ref:
         return Ref("ceph", "Blocklist", "", self._address(context))

@@ -59,7 +59,6 @@ class DisableK3s(_Service):
 
     kind = "disable-k3s"
     changes: ClassVar[Fields] = {"enabled": False}
-    node: str
 
 
 class KeepK3sStopped(_Service):
@@ -67,7 +66,6 @@ class KeepK3sStopped(_Service):
 
     kind = "keep-k3s-stopped"
     changes: ClassVar[Fields] = {"restarts": False}
-    node: str
 
 
 class StopK3s(_Service):
@@ -75,7 +73,6 @@ class StopK3s(_Service):
 
     kind = "stop-k3s"
     changes: ClassVar[Fields] = {"active": False}
-    node: str
 
 
 class StartK3s(_Service):
@@ -83,7 +80,6 @@ class StartK3s(_Service):
 
     kind = "start-k3s"
     changes: ClassVar[Fields] = {"active": True}
-    node: str
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return f"{DisableK3s.kind}:{self.node}" in recorded_changes
@@ -94,7 +90,6 @@ class StartAllOfK3s(StartK3s):
 
     kind = "start-all-of-k3s"
     timeout = 900.0
-    node: str
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Systemd calls K3s active when its API answers. For that, a server can need others that are not back yet."""

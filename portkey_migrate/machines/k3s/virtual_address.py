@@ -21,12 +21,9 @@ class TakeOverK3sAddress(TalosStep):
     kind = "take-over-k3s-address"
     name_format = "{kind}:{machine}"
     timeout = 300.0
+    required_checks = ("k3s-address-is-free",)
     machine: str  # its own address
     address: str
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        return ("k3s-address-is-free",)
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", VIRTUAL_ADDRESS, self.machine, self.address)

@@ -76,11 +76,8 @@ class ApplyConfig(TalosStep):
     name_format = "apply-config:{node}"
     verbs: ClassVar[tuple[str, ...]] = ("patch",)
     timeout = 1800.0  # the machine downloads the installer image, and does not answer until it has restarted
+    required_checks = ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit", "talos-gets-the-time")
     node: str = ""
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        return ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit", "talos-gets-the-time")
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Machine", address_of(context, planned_node(context, self.node)), self.node)
@@ -131,10 +128,7 @@ class ReplaceK3s(ApplyConfig):
 
     kind = "talos-config-over-k3s"
     one_way = True
-
-    @property
-    def effect(self) -> str:
-        return "destroys-k3s"
+    effect = "destroys-k3s"
 
 
 class Bootstrap(TalosStep):
@@ -143,10 +137,7 @@ class Bootstrap(TalosStep):
     kind = "talos-bootstrap"
     name_format = "bootstrap-etcd"
     timeout = 600.0  # a machine that has just started refuses it for some seconds, and then downloads the image of etcd
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        return ("talos-is-not-bootstrapped",)
+    required_checks = ("talos-is-not-bootstrapped",)
 
     def ref(self, context: Context) -> Ref:
         return first_control_plane(context)

@@ -193,10 +193,7 @@ class StageBackup(StagedSync):
 
     kind = "sync-source"
     name_format = "sync-source:target/{application}"
-
-    @property
-    def effect(self) -> str:
-        return "backs-up:target"
+    effect = "backs-up:target"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         """Nothing for an Application without a ReplicationSource: an empty selection would sync everything."""

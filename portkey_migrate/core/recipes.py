@@ -32,9 +32,9 @@ class Method:
     name: str
     forward: Callable[[Any, Any], Recipe]
     back: Callable[[Any, Any], Recipe]
-    rollback_seconds: float  # expected downtime of a move and of a rollback, until one is measured. This part of the limit is kept for a rollback
-    outage_states: tuple[str, ...]  # the states in which users are down; (): none
-    words: Mapping[str, str]  # texts for the screens: `moves`, `back`, …
+    rollback_seconds: float = 0.0  # expected downtime of a move and of a rollback, until one is measured. The limit keeps this part for a rollback
+    outage_states: tuple[str, ...] = ()  # the states in which users are down; (): none
+    words: Mapping[str, str] = field(default_factory=dict)  # texts for the screens: `moves`, `back`, …
     kind: str = "app"
     guarantee: Guarantee = Guarantee()
     rollback_checks: tuple[str, ...] = ()  # checks that must pass before a rollback begins

@@ -32,8 +32,6 @@ ETCD_SNAPSHOT_TASKS = tuple(
         name,
         forward,
         _back,
-        rollback_seconds=0.0,
-        outage_states=(),
         words={"moves": f"saves a snapshot of {cluster}'s etcd in the folder `etcd-snapshots`", "back": "the snapshot stays", "data": "none"},
         kind="task",
         needs_k3s=cluster == "K3s",

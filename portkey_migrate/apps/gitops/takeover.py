@@ -54,8 +54,6 @@ TAKEOVER_TASK = Method(
     GIT_TAKES_OVER,
     _forward,
     _back,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={
         "moves": "lets Talos deploy its own folder in Git",
         "back": "Talos no longer follows that folder, and deletes nothing",

@@ -250,8 +250,6 @@ DOWNLOAD_CHARTS_TASK = Method(
     "download-charts",
     _download_charts,
     nothing_to_undo,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={"moves": "downloads and renders the Helm charts of the plan", "back": "the charts stay in state/charts/", "data": "none"},
     kind="task",
 )

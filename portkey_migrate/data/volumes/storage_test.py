@@ -213,8 +213,6 @@ STORAGE_TEST_TASKS = tuple(
         name,
         _test_storage,
         _undo_test,
-        rollback_seconds=0.0,
-        outage_states=(),
         words={"moves": moves, "back": "removes what the test has created"},
         kind="task",
     )

@@ -71,8 +71,6 @@ FREE_DISKS_TASK = Method(
     FREE_K3S_DISKS,
     _free_disks,
     nothing_to_undo,  # a destroyed disk cannot be restored
-    rollback_seconds=0.0,
-    outage_states=(),
     words={"moves": "destroys the disks with K3s", "back": "not possible", "data": "the K3s disks"},
     kind="task",
 )

@@ -225,8 +225,6 @@ VM_SNAPSHOTS_TASK = Method(
     "vm-snapshots",
     take_snapshots,
     undo_snapshots,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={
         "moves": "takes a snapshot of every VM while it runs",
         "back": "deletes the snapshots; the VMs do not change",

@@ -306,8 +306,6 @@ BOOTSTRAP_TASK = Method(
     BOOTSTRAP,
     bootstrap_items,
     undo_bootstrap,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={
         "moves": "creates the etcd cluster of Talos, and connects migrate to the new cluster",
         "back": "the new cluster is no longer used, but runs until its machine is rolled back",

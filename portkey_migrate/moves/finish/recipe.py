@@ -67,8 +67,6 @@ FINISH_TASK = Method(
     FINISH,
     forward,
     nothing_to_undo,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={"moves": "removes everything temporary", "back": "not possible"},
     kind="task",
     rolls_back=False,

@@ -7,13 +7,11 @@ Nothing here imports a step, a recipe or `tables.py`: those follow today's forma
 from __future__ import annotations
 
 import json
+import sqlite3
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 from portkey_migrate.core.errors import NewerSchema
-
-if TYPE_CHECKING:
-    import sqlite3  # `migrate --version` imports this module
 
 CURRENT: Final = 3
 #: The key with which stored JSON names the format that wrote it. Format 2 did not write it.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
@@ -13,9 +13,7 @@ from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import POOL
 from portkey_migrate.lab.storage.volumes import DRIVER
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Facts = Mapping[str, Any]
 Object = dict[str, Any]

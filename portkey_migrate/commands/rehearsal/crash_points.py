@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.commands.rehearsal import processes, run, subjects
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
@@ -22,9 +22,8 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.journal import read
 from portkey_migrate.journal.queries import ReadOnlyJournal
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab import copies
+from portkey_migrate.lab.world import Simulation
 
 KILLS_BY_METHOD = {"stateless": 8, "handover": 24}
 SAMPLED_POINTS, SAMPLED_KILLS = 6, 1  # in a sample, for each direction
@@ -215,8 +214,6 @@ def repeat_from_copy(recorded_run: RecordedRun, point: Point, home: Path, scratc
 @contextmanager
 def continued(copy: Path, request: RehearsalRequest, home: Path, folder: Path) -> Iterator[RunningRehearsal]:
     """A new lab that starts from a copy, with its journal."""
-    from portkey_migrate.lab import copies
-
     state = run.empty_journal_folder(folder / "state")
     copies.unpack_state(copy, state)
     with processes.lab(lambda: copies.load(copy), folder, state) as lab:
@@ -235,7 +232,6 @@ def data_errors(verdict: dict[str, Any]) -> list[str]:
 
 def settled_copy(copy: Path, folder: Path, change: Callable[[Simulation], None] = lambda _: None) -> Path:
     """Advances a copy until nothing changes any more, and saves it."""
-    from portkey_migrate.lab import copies
 
     def make() -> Simulation:
         world = copies.load(copy)

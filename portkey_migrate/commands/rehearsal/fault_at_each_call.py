@@ -9,15 +9,14 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.commands.rehearsal import run, subjects
 from portkey_migrate.commands.rehearsal.crash_points import Tally, continued, settled_copy, unexpected_differences, without_faults
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.faults import FAULTS
+from portkey_migrate.lab.world import Simulation
 
 SAMPLED_CASES = 4
 VARIANTS = ("look", "send", "killed-and-continued", "killed-and-rolled-back")
@@ -55,8 +54,6 @@ def rehearse(request: RehearsalRequest, home: Path, scratch: Path, sample: Sampl
 
 def run_without_fault(request: RehearsalRequest, home: Path, scratch: Path, kind: str) -> tuple[dict[str, Any], list[Stage]]:
     """A run without faults: its document, and its stages. Only the plain move of an app has more than one."""
-    from portkey_migrate.lab.faults import FAULTS
-
     start, stages = time.perf_counter(), list[Stage]()
     is_plain_move = request.subject.startswith("app/") and not request.options
     with run.start_rehearsal(request, home, scratch / "state", scratch) as rehearsal:

@@ -19,7 +19,9 @@ from portkey_migrate.commands.rehearsal.rehearse import SCENARIOS_ARE_LISTED, re
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.plan.faults import did_you_mean
+from portkey_migrate.lab import faults
 from portkey_migrate.lab.connection.frames import pack
+from portkey_migrate.lab.worlds import catalog as worlds
 
 _START_TIMEOUT = 300.0  # seconds of real time for the start of a lab, on a busy machine too
 _END_TIMEOUT = 300.0  # seconds of real time for its end
@@ -48,8 +50,6 @@ def up(*, world: str, seed: int, folder: Path) -> dict[str, str]:
 
 def first_command(world: str) -> str:
     """What to run first. The checks need both clusters, and in some worlds a task of the plan creates the new one."""
-    from portkey_migrate.lab.worlds import catalog as worlds
-
     if is_for_single_apps(world):
         return "migrate preflight app speedtest"
     return "migrate advance" if worlds.facts(world)["clusters"]["target"].get("starts") else "migrate preflight"
@@ -127,8 +127,6 @@ def break_(name: str, app: str = "") -> str:
     if name in scenarios.names():
         ask("scenario", name=name, app=app)
         return f"Applied the scenario {name}{f' to {app}' if app else ''}"
-    from portkey_migrate.lab import faults
-
     try:
         planned = faults.parse_faults([name])[0]
     except ValueError as error:

@@ -19,17 +19,15 @@ import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any, get_args
+from typing import IO, Any, get_args
 
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core import items
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import stored_values
 from portkey_migrate.lab.connection.frames import Frame, Unpacker, pack
+from portkey_migrate.lab.world import Simulation
 from portkey_migrate.moves import kinds, registry
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
 
 _CHUNK = 1 << 18
 _OBJECTS_PER_COLLECTION = 50_000  # most objects of a lab stay, and a command is short

@@ -15,6 +15,8 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.core.plan.faults import did_you_mean
+from portkey_migrate.lab import faults
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds
 
 SCENARIOS_ARE_LISTED = "docs/checks.md names a scenario for each check"
@@ -41,8 +43,6 @@ def rehearse(
     `home_state`: the folder in which `migrate init` may have described the clusters. `folder`: keeps all files there instead of in `state/lab/`.
     `sample`: of the crash points.
     """
-    from portkey_migrate.lab.worlds import catalog as worlds
-
     if subject is None:
         raise Usage("no subject is given", hint="migrate rehearse app speedtest")
     world = world or subjects.own_world(home_state) or example_world(subject)
@@ -90,9 +90,7 @@ def folders(home: Path, request: RehearsalRequest, folder: Path | None) -> Itera
 
 def refuse_unknown_names(request: RehearsalRequest) -> None:
     """Raises `Usage` for an unknown name, before a process starts."""
-    from portkey_migrate.lab import faults
     from portkey_migrate.lab.scenarios import catalog as scenarios
-    from portkey_migrate.lab.worlds import catalog as worlds
 
     try:
         worlds.facts(request.world)
@@ -111,8 +109,6 @@ def refuse_unknown_names(request: RehearsalRequest) -> None:
 
 def example_world(subject: str) -> str:
     """The smallest world of the example that has the subject."""
-    from portkey_migrate.lab.worlds import catalog as worlds
-
     if subject == whole_plan.ALL:
         return whole_plan.WORLD
     if run.moves_machines(subject):

@@ -19,6 +19,8 @@ from portkey_migrate.core.model import API_VERSION, App, Plan
 from portkey_migrate.core.plan.home import find_home
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import state_files
+from portkey_migrate.lab import faults
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds, methods
 
 if TYPE_CHECKING:
@@ -230,9 +232,7 @@ def empty_journal_folder(folder: Path) -> Path:
 
 def build_world(request: RehearsalRequest, calls: int) -> Simulation:
     """The simulation with its scenario and faults. Runs in the lab's process."""
-    from portkey_migrate.lab import faults
     from portkey_migrate.lab.scenarios import catalog as scenarios
-    from portkey_migrate.lab.worlds import catalog as worlds
 
     world = worlds.make(request.world, request.seed)
     if request.fault:

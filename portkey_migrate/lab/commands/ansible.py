@@ -10,15 +10,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatch
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, UsageError
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Result = dict[str, Any]
 _OPTIONS = {"inventory": VALUE, "limit": VALUE, "extra-vars": VALUE, "tags": VALUE, "check": FLAG, "diff": FLAG, "verbose": FLAG, "become": FLAG}

@@ -7,12 +7,10 @@ line that continues it after `takes` seconds. If the caller kills it before, it 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.commands import ansible, helm, kubectl, restic, talosctl
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Result = dict[str, Any]
 COMMANDS: dict[str, Callable[[Any, Sequence[str], str], Result]] = {

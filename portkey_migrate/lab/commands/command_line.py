@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
 
 import yaml
@@ -17,9 +17,7 @@ from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.commands import charts
 from portkey_migrate.lab.commands import command_line as options
@@ -17,9 +17,7 @@ from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Argument
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import NotFoundError, Writer
 from portkey_migrate.lab.platform import releases
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
 Result = dict[str, Any]

@@ -9,15 +9,13 @@ import re
 import shlex
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.volumes import claims, image_of, uses_its_volumes, volume_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
 

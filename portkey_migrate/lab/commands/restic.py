@@ -8,13 +8,10 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.storage.exports import ResticError, Snapshot, exports, find
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
-
+from portkey_migrate.lab.world import Simulation
 
 _OPTIONS = ("--repo", "--password-file", "--new-password-file", "--host", "--tag", "--stdin-filename")
 

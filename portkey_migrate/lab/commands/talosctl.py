@@ -11,7 +11,7 @@ import json
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
@@ -24,9 +24,7 @@ from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.machine import Machine
 from portkey_migrate.lab.machines.talos import Running
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- commands ----
 # The commands of `talosctl` that talk to a machine.

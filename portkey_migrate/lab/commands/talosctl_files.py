@@ -8,7 +8,7 @@ from __future__ import annotations
 import base64
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
@@ -18,9 +18,7 @@ from portkey_migrate.lab.initial_objects import pem
 from portkey_migrate.lab.machines import talos_config
 from portkey_migrate.lab.machines.talos import Talos, talos_of
 from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Config, ConfigError
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
 

@@ -8,14 +8,11 @@ from __future__ import annotations
 import hashlib
 import math
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, items_at, key_of, new_or_old
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.volumes import DRIVER, claims, image_of, volume_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- reports of nodes ----
 # The volumes that each node reports in `volumesInUse`. Its kubelet looks every 10 s and writes a change.

@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from portkey_migrate.lab.api.admission import pod_refusal
 from portkey_migrate.lab.api.fields import amount
@@ -18,11 +18,9 @@ from portkey_migrate.lab.controllers.controller import Controller, Key, Object, 
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import POOL, ceph
 from portkey_migrate.lab.storage.folders import Folder, folders, nfs, place
+from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.storage.volumes import DRIVER, PROVISIONED, claims, image_of, is_bound
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.storage.records import Records
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- binder ----
 # Binds claims to volumes, provisions volumes of the class ceph-block, and reclaims volumes without a claim.

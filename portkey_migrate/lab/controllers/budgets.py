@@ -6,14 +6,11 @@ Reproduces facts/kubernetes#drains-and-disruption-budgets, facts/kubernetes#quot
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.api.admission import quota_names, used_amounts
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, labels_match, new_or_old, owner_name
 from portkey_migrate.lab.objects.kinds import KINDS
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- disruption budgets ----
 # PodDisruptionBudget: how many Pods may be evicted. A DELETE or a scale does not check it.

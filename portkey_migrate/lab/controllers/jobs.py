@@ -8,7 +8,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 from cronsim import CronSim
 
@@ -28,9 +27,7 @@ from portkey_migrate.lab.controllers.controller import (
 )
 from portkey_migrate.lab.gitops.argocd_sync import TRACKING
 from portkey_migrate.lab.objects.store import timestamp
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- schedules ----
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.app_facts import is_relay, part_of
 from portkey_migrate.lab.controllers.attachments import attachment_name, is_in_use, next_report
@@ -32,9 +31,7 @@ from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.folders import folders, nfs, place
 from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, written_folders
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 _DEVICE_RETRY = 10.0  # seconds until a program that needs a device looks for it again
 

@@ -12,15 +12,13 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.store import timestamp
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- Nodes and Leases ----
 # Nodes and their Leases. The renewal time of a Lease is computed when it is read, so a simulated week of heartbeats costs nothing.

@@ -8,16 +8,13 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, owner_reference, updated_conditions
 from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Writer, timestamp
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- External Secrets ----
 # External Secrets: creates a Secret from each ExternalSecret, and keeps it as long as its store answers.

@@ -13,7 +13,6 @@ import base64
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.api.admission import start_refusal
 from portkey_migrate.lab.controllers import jobs
@@ -21,14 +20,10 @@ from portkey_migrate.lab.controllers.controller import Controller, Key, Object, 
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.storage.ceph import ceph
-from portkey_migrate.lab.storage.restic import volsync
+from portkey_migrate.lab.storage.records import Records
+from portkey_migrate.lab.storage.restic import Backup, volsync
 from portkey_migrate.lab.storage.volumes import image_of, volume_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.storage.records import Records
-    from portkey_migrate.lab.storage.restic import Backup
-    from portkey_migrate.lab.world import Simulation
-
+from portkey_migrate.lab.world import Simulation
 
 IMAGE = "quay.io/backube/volsync:0.14.0@sha256:5f6e7d8c9b0a1f2e3d4c5b6a79880716253443526170819a0b1c2d3e4f506172"
 _RETRY_IF_LOCKED = 10.0

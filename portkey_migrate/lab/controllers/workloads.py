@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.api.admission import next_pod, pod_refusal, refusal
 from portkey_migrate.lab.api.fields import with_pod_defaults
@@ -27,9 +27,7 @@ from portkey_migrate.lab.controllers.controller import (
 )
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import timestamp
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- Deployments ----
 # Deployment → ReplicaSet, with the order of a real rollout and its status.

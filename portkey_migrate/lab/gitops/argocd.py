@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, new_or_old, owner_name, owner_reference
 from portkey_migrate.lab.environment import environment_of
@@ -26,9 +26,7 @@ from portkey_migrate.lab.gitops.argocd_sync import (
     select_resources,
 )
 from portkey_migrate.lab.objects.store import merge_patch, timestamp
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- Applications ----
 # The application controller: compares with Git, heals drift and runs operations, at the measured times.

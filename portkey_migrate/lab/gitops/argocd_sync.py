@@ -7,15 +7,12 @@ facts/argo-cd#leftovers-of-the-last-operation.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from portkey_migrate.lab.controllers.controller import is_active
+from portkey_migrate.lab.controllers.controller import Controller, is_active
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.kinds import KINDS
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.controllers.controller import Controller
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
 

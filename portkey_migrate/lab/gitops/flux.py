@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.rules import validate, with_defaults
@@ -19,10 +19,8 @@ from portkey_migrate.lab.gitops.argocd_sync import overlay
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.platform import releases
+from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_manifests import by_helm, manifests
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
 
 NAMESPACE = "flux-system"
 FINALIZER = "finalizers.fluxcd.io"

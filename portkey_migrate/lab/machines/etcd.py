@@ -8,15 +8,12 @@ from __future__ import annotations
 
 import random
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from portkey_migrate.lab.api import message
-from portkey_migrate.lab.api.message import Refused
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.api.message import Request
-    from portkey_migrate.lab.calls import Call
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.api.message import Refused, Request
+from portkey_migrate.lab.calls import Call
+from portkey_migrate.lab.world import Simulation
 
 # ---- members ----
 # The members of an etcd cluster: who leads, whether writes are possible, and what becomes of a changed membership.

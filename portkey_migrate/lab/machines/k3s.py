@@ -24,21 +24,18 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 from urllib.parse import urlsplit
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, updated_conditions
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.etcd import NOT_FOUND, TIMED_OUT, Cluster, ControlPlanes, EtcdError, control_planes
+from portkey_migrate.lab.machines.etcd import NOT_FOUND, TIMED_OUT, Cluster, ControlPlanes, EtcdError, Member, control_planes
 from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, machines_of
 from portkey_migrate.lab.machines.nodes import register, start_kubelet, stop_kubelet
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.storage.folders import Folder, folders, nfs
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.machines.etcd import Member
-    from portkey_migrate.lab.storage.records import Records
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.storage.records import Records
+from portkey_migrate.lab.world import Simulation
 
 Content = dict[str, Any]
 NAME = "k3s"

@@ -14,16 +14,14 @@ import re
 import shlex
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines.k3s import CLUSTER, NAME, k3s
 from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, Result, System, machines_of
 from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.objects.store import timestamp
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- commands ----
 # The commands that a K3s machine understands, each a line for a shell of root. Other lines end with "command not found".

@@ -7,15 +7,13 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.machines.machine import ISO, machines_of
+from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_repository import bootstrap
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
 
 # ---- answers ----
 # Answers the questions of `migrate` in a rehearsal.

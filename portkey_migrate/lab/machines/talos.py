@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines import etcd as etcd_members
@@ -22,9 +22,7 @@ from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.platform.clusters import Registration
 from portkey_migrate.lab.storage.folders import place
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 NAME = "talos"
 VERSION = "v1.12.3"

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
 from portkey_migrate.lab.controllers.attachments import Attachments, VolumeReports
@@ -34,9 +34,7 @@ from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.platform.components import Components
 from portkey_migrate.lab.platform.controllers import Definitions, NodeNetwork, Programs
 from portkey_migrate.lab.programs.containers import Containers
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 #: The controllers of Kubernetes itself.
 CORE = (

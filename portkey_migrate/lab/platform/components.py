@@ -12,7 +12,7 @@ import hashlib
 import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, new_or_old
@@ -29,9 +29,7 @@ from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.storage.volumes import DRIVER
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- charts of homes ----
 # The objects of charts that homes install in place of K3s' own parts: Traefik, and volumes that are folders.

@@ -7,15 +7,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.api.admission import refusal
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import contains, overlay
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 
 class Operator(Controller):

@@ -8,14 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
+from portkey_migrate.lab.app_facts import part_of
+from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.pve import vms
 from portkey_migrate.lab.pve.endpoints import TOKEN, USER, PveError
 from portkey_migrate.lab.pve.vms import Storage, Vm
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 # ---- hosts and reads ----
 # What Proxmox VE knows, and the requests that only read it.
@@ -219,9 +219,6 @@ class UsbDevices:
 
     def wake_pods(self) -> None:
         """The Pods that need a device notice that it has come or gone."""
-        from portkey_migrate.lab.app_facts import part_of
-        from portkey_migrate.lab.environment import environment_of
-
         for cluster in self.world.store.objects if self.devices else ():
             kubelets: Any = self.world.controllers.get(f"{cluster}/kubelet")
             for pod in self.world.store.list(cluster, "Pod") if kubelets is not None else ():

@@ -13,18 +13,16 @@ import json
 import shlex
 import uuid
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
+from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.machines.k3s import restore_disk, save_to_snapshot
 from portkey_migrate.lab.machines.machine import Machine, machines_of
 from portkey_migrate.lab.pve import vms
 from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, Reply, find_endpoint, param_of, parameters_of
 from portkey_migrate.lab.pve.hosts import Reads, Task, Values, usb_devices
 from portkey_migrate.lab.pve.vms import Snapshot, Vm
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.api.message import Request
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 _SHUTDOWN_TIMEOUT = 60.0  # seconds until a shutdown gives up
 

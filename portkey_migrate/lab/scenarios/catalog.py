@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from functools import cache
-from typing import TYPE_CHECKING
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.scenarios import backups, clusters, gitops, k3s, storage, talos, traffic, vms, workloads, writers
 from portkey_migrate.lab.scenarios.scenario import Scenario
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 #: The files with scenarios.
 MODULES = (backups, clusters, gitops, k3s, storage, talos, traffic, vms, workloads, writers)

@@ -12,14 +12,11 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.storage.ceph import Image, Snapshot, ceph
 from portkey_migrate.lab.storage.records import count, minus
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
-
+from portkey_migrate.lab.world import Simulation
 
 Result = dict[str, Any]
 EPERM, ENOENT, EACCES, EEXIST, EINVAL = 1, 2, 13, 17, 22

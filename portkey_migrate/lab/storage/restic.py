@@ -13,13 +13,11 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from portkey_migrate.lab.storage.ceph import INITIAL_RECORDS
 from portkey_migrate.lab.storage.records import Records
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 
 class Backup(NamedTuple):

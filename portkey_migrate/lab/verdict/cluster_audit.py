@@ -7,19 +7,17 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from portkey_migrate.lab.api.admission import next_pod, start_refusal
 from portkey_migrate.lab.app_facts import APP, Facts, is_relay
 from portkey_migrate.lab.controllers.controller import is_active
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import OTHER_USERS
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.ceph import WritePeriod
+from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.chart import is_part_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.objects.store import Object
-    from portkey_migrate.lab.world import Simulation
 
 # ---- control planes ----
 # Whether `migrate` left a cluster without its API: the seconds without a quorum, and clusters that were founded by mistake.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import combinations
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.environment import environment_of
@@ -16,12 +16,9 @@ from portkey_migrate.lab.storage.ceph import Image, WritePeriod, ceph, write_per
 from portkey_migrate.lab.storage.exports import exports
 from portkey_migrate.lab.storage.folders import folders, nfs, place
 from portkey_migrate.lab.storage.records import Records, count, minus, union
-from portkey_migrate.lab.storage.restic import volsync
+from portkey_migrate.lab.storage.restic import Repository, volsync
+from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.chart import is_part_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.storage.restic import Repository
-    from portkey_migrate.lab.world import Simulation
 
 # ---- writes ----
 # Finds lost writes, and the time during which two clients had the same data open for writing.

@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator, Mapping
 from functools import cache
 from importlib import resources
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -20,9 +20,7 @@ from portkey_migrate.lab.controllers.controller import owner_name
 from portkey_migrate.lab.network.connections import ENTRANCE
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.verdict.data_audit import disks_worth_keeping
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Normal = dict[str, dict[str, Any]]  # "source/Deployment/ns/name" → field path → value
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.admission import next_pod, start_refusal
@@ -21,10 +21,8 @@ from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.verdict import cluster_audit, data_audit
 from portkey_migrate.lab.verdict.cluster_audit import single_apps
+from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.chart import is_part_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
 
 MADE_BY = "portkey-migrate.io/made-by"
 #: In these states the source serves the users, in later ones the target.

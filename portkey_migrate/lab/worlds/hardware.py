@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import uuid
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab.machines import k3s as k3s_system
 from portkey_migrate.lab.machines.etcd import Cluster, ControlPlanes
@@ -13,14 +13,12 @@ from portkey_migrate.lab.machines.k3s import K3sServices
 from portkey_migrate.lab.machines.k3s_commands import K3s
 from portkey_migrate.lab.machines.machine import Disk, Machine, Machines
 from portkey_migrate.lab.machines.talos import TalosIso, TalosSystem
+from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.pve.endpoints import CLUSTER, HOST, TOKEN, USER
 from portkey_migrate.lab.pve.hosts import Host, UsbDevices
 from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.pve.vms import Snapshot, Storage, Vm, Volume, connect
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.objects.store import Writer
-    from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Simulation
 
 Facts = Mapping[str, Any]
 #: What a host or VM has unless the world's file says otherwise.

@@ -14,7 +14,7 @@ import hashlib
 import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
@@ -37,12 +37,9 @@ from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.platform import releases
 from portkey_migrate.lab.platform.components import definition_of
 from portkey_migrate.lab.platform.controllers import MetalLB, ServiceLB
-from portkey_migrate.lab.world import START
+from portkey_migrate.lab.world import START, Simulation
 from portkey_migrate.lab.worlds.home_manifests import by_helm, manifests
 from portkey_migrate.lab.worlds.home_repository import FROM_GIT, application, bootstrap
-
-if TYPE_CHECKING:
-    from portkey_migrate.lab.world import Simulation
 
 Object = dict[str, Any]
 

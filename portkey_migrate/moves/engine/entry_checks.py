@@ -5,22 +5,18 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from portkey_migrate.core import checks
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.steps import Step
-from portkey_migrate.journal.rows import CheckRecord
+from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.moves.engine.hooks import EventHandler
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, check_until
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.rows import Subject
-    from portkey_migrate.moves.engine.hooks import EventHandler
-    from portkey_migrate.moves.engine.subjects import Subjects
-
 
 MAX_WAIT = 60.0  # seconds; a check that waits for a machine to start can take longer, but only during a move
 

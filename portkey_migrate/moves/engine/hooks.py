@@ -9,15 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.ports import Clock
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Transition
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.rows import Row, Transition
 
 # ---- hooks ----
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NeedsOperator, Refused
-from portkey_migrate.core.model import Need, Task
+from portkey_migrate.core.model import Need, Phase, PhaseItem, Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.text import listed
+from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.entry_checks import fix_comment
@@ -28,11 +28,6 @@ from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF
 from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.moves.triggers.phase import AdvancePhase, RollBackPhase
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Phase, PhaseItem
-    from portkey_migrate.journal.rows import Subject
-
 
 _SHOWN = 12  # items of a phase in one line
 _THE_END = "Next, to end the migration: migrate finish"

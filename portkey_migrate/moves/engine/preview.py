@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.items import Check, Confirm, Question
@@ -11,10 +11,8 @@ from portkey_migrate.core.model import Change, products, split_path
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.moves.engine.questions import fill_in
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
-
-if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.subjects import Subjects
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from portkey_migrate.apps.fence import close_fence, open_fence
 from portkey_migrate.apps.nodes.node_liveness import app_pods
@@ -24,25 +24,21 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL
 from portkey_migrate.core.errors import MigrateError, NotRestored, NotServed, Unreachable
-from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Side
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Ref, Side
 from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER, LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult, skip, warn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy.copies import LAST, Pass
 from portkey_migrate.journal import outages
-from portkey_migrate.journal.rows import NewRow, text
+from portkey_migrate.journal.forecasts import Expected
+from portkey_migrate.journal.rows import NewRow, Row, Transition, text
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.moves import kinds, stored_items
+from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.lost_computer.write_ahead import Ahead, items_ahead
 from portkey_migrate.moves.rollback.copies_back import copy_back
 from portkey_migrate.moves.rollback.without_talos import is_postponed
 from portkey_migrate.moves.triggers.restored import RecordAdvance, RecordRollback, without_copy_back_steps
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Observation, Ref, Side
-    from portkey_migrate.journal.forecasts import Expected
-    from portkey_migrate.journal.rows import Row, Transition
-    from portkey_migrate.moves.engine.execution import Execution
 
 # ---- which side has the newest data ----
 

@@ -6,10 +6,10 @@ clusters (`catch_up.py`): the steps in the downtime of one app, whose forecast i
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
@@ -19,15 +19,10 @@ from portkey_migrate.core.model import Change, Observation, Ref, matches, unflat
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.forecasts import Expected, Forecast
+from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves import kinds, stored_items
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.stored_recipes import row_names
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from portkey_migrate.core.cluster.context import Context
-    from portkey_migrate.journal.rows import Row, Subject, Transition
-    from portkey_migrate.moves.engine.subjects import Subjects
 
 # ---- the forecast ----
 # It only reads, while the objects still have their original values.

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
@@ -11,9 +9,7 @@ from portkey_migrate.core.model.results import block
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.engine.entry_checks import run_checks
-
-if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.engine.subjects import Subjects
 
 #: Checks whose failure lasts until somebody changes the app or the plan, unlike that of a Pod that is not ready.
 _LASTING = ("app-keeps-no-data", "host-paths-exist-on-talos", "statefulsets-keep-their-claims")

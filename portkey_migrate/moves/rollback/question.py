@@ -6,7 +6,6 @@ For an app, the question says what was written since the switchover (`written.py
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.recipes import Method
@@ -14,10 +13,8 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
 from portkey_migrate.moves.engine.questions import about, rounded
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
-
-if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.subjects import Subjects
 
 #: What the rollback does with them, by the guarantee of the method.
 _WRITES = {

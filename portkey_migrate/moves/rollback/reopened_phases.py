@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from portkey_migrate.journal.rows import Subject
+from portkey_migrate.moves.engine.hooks import EventHandler
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PHASE, SOAKING
 from portkey_migrate.moves.triggers.without_steps import Reopen, Reset
-
-if TYPE_CHECKING:
-    from portkey_migrate.journal.rows import Subject
-    from portkey_migrate.moves.engine.hooks import EventHandler
-    from portkey_migrate.moves.engine.subjects import Subjects
 
 
 def reopen(subjects: Subjects, id_: str, say: EventHandler) -> None:

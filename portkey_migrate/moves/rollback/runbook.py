@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.items import Check, Undo
+from portkey_migrate.core.model import Change
+from portkey_migrate.core.ports import System
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import markdown, shell_line
+from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.rollback.copies_back import replication_back
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Change
-    from portkey_migrate.core.ports import System
-    from portkey_migrate.journal.rows import NewRow
 
 
 def text(

@@ -6,7 +6,7 @@ What cannot be measured is named, and never counted as 0. No failure here preven
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
@@ -14,11 +14,9 @@ from portkey_migrate.core.model import AppInventory, Ref
 from portkey_migrate.core.model.results import CheckResult, ok, skip
 from portkey_migrate.data.databases.checks import COUNTED, as_counted, count_rows
 from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
 from portkey_migrate.systems.ceph import ceph_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.subjects import Subjects
 
 NAME = "written-since-switchover"
 _QUERY_TIMEOUT = 15.0  # seconds; a rollback must not wait long for a database that hangs

@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import Blocked, NoMethod, Refused
-from portkey_migrate.core.model import aliases
+from portkey_migrate.core.model import Phase, aliases
 from portkey_migrate.moves import registry
+from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.state_machines.phase import PENDING, SOAKING
 from portkey_migrate.moves.state_machines.triggers import ROLLBACK
@@ -18,10 +18,6 @@ from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.model import Model
 from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, Rule, rule_of
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Phase
-    from portkey_migrate.moves.engine.subjects import Subjects
 
 
 @dataclass

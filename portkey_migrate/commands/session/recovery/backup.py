@@ -4,19 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.end_of_k3s import is_finished
 from portkey_migrate.commands.session.leases import is_under_way
+from portkey_migrate.commands.session.session import Session
 from portkey_migrate.core.errors import CopyRefused, Locked, Refused, Unreachable, Usage
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.journal import encryption, restoration, state_files
 from portkey_migrate.journal.archive import Archive
 from portkey_migrate.journal.encryption import CopyKey
-
-if TYPE_CHECKING:
-    from portkey_migrate.commands.session.connections import Connections
-    from portkey_migrate.commands.session.session import Session
 
 #: Asks for the passphrase on the terminal, twice if it is a new one. None: there is no terminal.
 AskPassphrase = Callable[[bool], str] | None

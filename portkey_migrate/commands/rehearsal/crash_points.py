@@ -18,6 +18,7 @@ from typing import Any
 from portkey_migrate.commands.rehearsal import processes, run, subjects
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
+from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.journal import read
@@ -126,7 +127,7 @@ def request_for(direction: str, request: RehearsalRequest, home: Path) -> Rehear
     """`back`: rolls an app back after users were switched over, and anything else from its last state."""
     if direction != "back":
         return request
-    state = "routed" if request.subject.startswith("app/") else subjects.last_state(subjects.load_plan(home), request.subject)
+    state = "routed" if request.subject.startswith("app/") else subjects.last_state(load_plan(home), request.subject)
     return replace(request, rollback_at=state)
 
 
@@ -218,7 +219,7 @@ def continued(copy: Path, request: RehearsalRequest, home: Path, folder: Path) -
     copies.unpack_state(copy, state)
     with processes.lab(lambda: copies.load(copy), folder, state) as lab:
         copies.unpack_operator(copy, Path(lab.path).with_name("operator"))
-        yield RunningRehearsal(request, subjects.load_plan(home), home, state, folder, lab)
+        yield RunningRehearsal(request, load_plan(home), home, state, folder, lab)
 
 
 def data_errors(verdict: dict[str, Any]) -> list[str]:

@@ -152,6 +152,7 @@ def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
 
 
 def test_users_only_wait_for_an_app_that_needs_its_database_and_avoids_its_own_labels(case):
+    """The users are slower, because this app logs in to its database for one request after the other."""
     case.source.kubectl("apply", "--filename=-", stdin=(CASES / "wiki.yaml").read_text().replace("      containers:", APART, 1))
     prepare(case, "wiki")
-    assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, RATE)})] == []
+    assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, rate=2)})] == []

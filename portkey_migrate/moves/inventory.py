@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment, refuse, require_all_kinds
+from portkey_migrate.apps.network.route_addresses import controller_address
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.secrets import required_secrets
 from portkey_migrate.apps.platform import platforms
@@ -48,8 +49,8 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         members=members_of(workloads),
         hosts=hosts,
         secrets=tuple("/".join(name) for name in sorted(secrets - tls)),
-        source_address=source.ingress.address(context),
-        target_address=target.ingress.address(context),
+        source_address=controller_address(context, "source", source.ingress.name),
+        target_address=controller_address(context, "target", target.ingress.name),
         installed=app.installed,
         strategy=app.strategy,
         platforms=products,

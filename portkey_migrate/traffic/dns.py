@@ -20,7 +20,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Side, Task, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
-from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -37,17 +37,13 @@ class Name:
     name: str
     sides: Mapping[str, str]  # each address that it resolves to → the cluster that has it, or ""
     served_at: Mapping[Side, str]  # cluster → the address at which it serves this name, or ""
+    moved_by: str = ""  # the task that moves its address, so that its record stays as it is
 
     def leads_to(self, side: str) -> bool:
         return side in self.sides.values()
 
     def leads_only_to(self, side: str) -> bool:
         return set(self.sides.values()) == {side}
-
-    @property
-    def leads_elsewhere(self) -> bool:
-        """Whether it has no address here, or one of neither cluster, as with a tunnel or a reverse proxy."""
-        return not self.sides or self.leads_to("")
 
     @property
     def text(self) -> str:
@@ -58,6 +54,18 @@ class Name:
         wrong = ", ".join(address for address, holder in self.sides.items() if holder not in (side, ""))
         return f"{self.name} from {wrong} to {self.served_at[side] or f'the ingress controller of {CLUSTERS[side]}'}"
 
+    def remedy(self, side: Side) -> str:
+        """How the operator leads it to a cluster."""
+        verb = "advance" if side == "target" else "rollback"
+        return f"migrate {verb} task {self.moved_by}" if self.moved_by else f"change in DNS {self.change_to(side)}"
+
+
+def address_task(context: Context) -> tuple[str, bool]:
+    """The name of the task that moves the address of the ingress, or "", and whether it is done."""
+    tasks = context.plan.tasks if context.plan is not None else {}
+    name = next((name for name, task in tasks.items() if task.method == MOVE_INGRESS_ADDRESS), "")
+    return name, bool(name) and context.migration.reached(f"task/{name}", "done")
+
 
 def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorded: bool = False) -> list[Name]:
     """The names of these apps. `as_recorded`: no cluster is read, because one may be off, or users may be waiting."""
@@ -66,18 +74,16 @@ def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorde
         return []
     sides = () if as_recorded else context.sides
     served = {name: {side: _served_at(context, *pair, side, is_read=side in sides) for side in _SIDES} for name, pair in hosts.items()}
+    (task, has_moved), of_ingress = address_task(context), {inventory.source_address for inventory, _ in hosts.values()}
     # Later lines win: the address of a converted machine, or of an ingress, has belonged to K3s before.
     holders = {inventory.address_of(host, side): side for side in ("target", "source") for inventory, host in hosts.values()}
+    holders |= dict.fromkeys(of_ingress if has_moved else (), "target")
     holders |= _holders_of_nodes(context, sides, talos_has_an_address=any(addresses["target"] for addresses in served.values()))
     holders |= {address: side for side in reversed(sides) for service in context.list(side, "Service") for address in published_addresses(service)}
     holders |= {addresses["target"]: "target" for addresses in served.values() if "target" in sides}
     resolved = context.in_parallel([partial(context.resolve, host.asked_name) for _, host in hosts.values()])
-    return [Name(name, {address: holders.get(address, "") for address in found}, served[name]) for name, found in zip(hosts, resolved, strict=True)]
-
-
-def without_a_name(inventories: Iterable[AppInventory]) -> list[str]:
-    """The routes that serve every name, which clients can use by the address of K3s."""
-    return sorted({f"{host.namespace}/{host.ingress}" for inventory in inventories for host in inventory.hosts if host.name == ANY_HOST})
+    found = {name: {address: holders.get(address, "") for address in addresses} for name, addresses in zip(hosts, resolved, strict=True)}
+    return [Name(name, found[name], served[name], task if of_ingress & found[name].keys() else "") for name in hosts]
 
 
 def _served_at(context: Context, inventory: AppInventory, host: Host, side: Side, *, is_read: bool) -> str:
@@ -108,11 +114,11 @@ _REAL_CASE = "test_answers.py::test_names_are_followed_through_a_move_and_a_roll
 
 @check(blocks=False, real_case=_REAL_CASE, when="moving", reads=("source",), sources=_SOURCES)
 def names_lead_to_the_app(context: Context) -> CheckResult:
-    """After a move or a rollback, no name of the app leads to the other cluster. Users are served there too, through a relay."""
+    """After a move or a rollback, no DNS record of the app has to change. Users are served on the other cluster too, through a relay."""
     side: Side = "source" if context.rolling_back else "target"
     other = "target" if context.rolling_back else "source"
     names = look_up(context, [inventory_of(context)], as_recorded=context.rolling_back)
-    wrong = [name for name in names if name.leads_to(other)]
+    wrong = [name for name in names if name.leads_to(other) and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
@@ -177,7 +183,7 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     """Lists the DNS records that have to change, and the names that the operator has to confirm, before the question about them."""
     inventories = begun_apps(context)
     names = look_up(context, inventories)
-    wrong = [name for name in names if name.leads_to("source")]
+    wrong = [name for name in names if name.leads_to("source") and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     if wrong and not context.has_target:
         ending = f"These names lead to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
@@ -189,18 +195,21 @@ def names_lead_to_talos(context: Context) -> CheckResult:
 
 def _to_confirm(names: Sequence[Name], inventories: Sequence[AppInventory]) -> str:
     """Every name is listed, because the operator confirms each of them."""
-    elsewhere, routes = [name.text for name in names if name.leads_elsewhere], without_a_name(inventories)
-    sentences = (
-        [f"These names lead to neither cluster: {', '.join(elsewhere)}. Their tunnel or proxy has to send users to Talos."] if elsewhere else []
-    )
+    elsewhere = ", ".join(_elsewhere(names))
+    routes = sorted({f"{host.namespace}/{host.ingress}" for inventory in inventories for host in inventory.hosts if host.name == ANY_HOST})
+    sentences = [f"These names lead to neither cluster: {elsewhere}. Their tunnel or proxy has to send users to Talos."] if elsewhere else []
     sentences += [f"These routes have no host name: {', '.join(routes)}. Their clients have to use an address of Talos."] if routes else []
     return " ".join(sentences)
 
 
+def _elsewhere(names: Sequence[Name]) -> list[str]:
+    """Those without an address here, or with one of neither cluster, as with a tunnel or a reverse proxy."""
+    return [name.text for name in names if not name.sides or name.leads_to("")]
+
+
 def _summary(names: Sequence[Name], side: Side) -> str:
-    elsewhere = [name.text for name in names if name.leads_elsewhere]
     direct = f"{sum(name.leads_only_to(side) for name in names)} of {len(names)} names lead to {CLUSTERS[side]}"
-    return f"{direct}; to neither cluster: {listed(elsewhere, _SHOWN)}" if elsewhere else direct
+    return f"{direct}; to neither cluster: {listed(elsewhere, _SHOWN)}" if (elsewhere := _elsewhere(names)) else direct
 
 
 def _changes(names: Sequence[Name], side: Side, most: int = _SHOWN) -> str:
@@ -208,7 +217,8 @@ def _changes(names: Sequence[Name], side: Side, most: int = _SHOWN) -> str:
 
 
 def _fix(names: Sequence[Name], side: Side) -> list[str]:
-    return [*(f"change in DNS {name.change_to(side)}" for name in names), "then wait until the old records have expired, and run the command again"]
+    wait = "" if all(name.moved_by for name in names) else "wait until the old records have expired, and "
+    return [*dict.fromkeys(name.remedy(side) for name in names), f"then {wait}run the command again"]
 
 
 # ---- task `names-lead-to-talos` ----

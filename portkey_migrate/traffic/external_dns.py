@@ -1,14 +1,16 @@
-"""Checks of external-dns, which writes the DNS records of a cluster's routes and Services."""
+"""Checks and annotations of external-dns, which writes the DNS records of a cluster's routes and Services."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import Any
 
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.workloads import is_on
 from portkey_migrate.core.model import escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -16,10 +18,20 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 
-_EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
-_HOST_NAME = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/hostname')}"
+EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
+_PUBLISHED = (*ROUTE_KINDS, "Service")
 _NO_REGISTRY = "any, because of --registry=noop"
 _OWNER, _POLICY, _REGISTRY = "--txt-owner-id", "--policy", "--registry"
+#: The annotation that sets the address of a Service's names, and the one with these names. Version 0.22 has dropped `alpha`.
+DNS_TARGETS = {
+    f"metadata.annotations.{prefix}/target": f"metadata.annotations.{prefix}/hostname"
+    for prefix in map(escape_key, ("external-dns.alpha.kubernetes.io", "external-dns.kubernetes.io"))
+}
+
+
+def fixed_target(service: Mapping[str, Any], address: str) -> dict[str, str]:
+    """Keeps the names of a Service at an address. Else they would lead to nodes (facts/external-dns#services-without-an-address)."""
+    return {target: address for target, names in DNS_TARGETS.items() if value_at(service, names) and not value_at(service, target)}
 
 
 @check(scenario="external-dns-deletes", sources="facts/external-dns#owners-and-policies")
@@ -31,14 +43,12 @@ def dns_names_are_kept(context: Context) -> CheckResult:
         arguments = on_source if on_target is None else on_target
         if arguments is not None:
             is_created = is_created and on_target is not None
-            own = on_source is not None and _owner(arguments) != _owner(on_source) and (_flag(arguments, _REGISTRY) or "txt") != "noop"
-            policies.append("an owner id of its own" if own else f"the policy {_flag(arguments, _POLICY) or 'sync'}")
+            own = on_source is not None and arguments[_OWNER] != on_source[_OWNER] and arguments[_REGISTRY] != "noop"
+            policies.append("an owner id of its own" if own else f"the policy {arguments[_POLICY]}")
     if "the policy sync" not in policies:
-        return ok(
-            f"external-dns has {' and '.join(policies)}, so it deletes no record of K3s" if policies else "the app is not external-dns",
-            cluster="target",
-        )
-    missing = sorted(_hosts(context, "source") - _hosts(context, "target"))
+        reason = f"external-dns has {' and '.join(policies)}, so it deletes no record of K3s" if policies else "the app is not external-dns"
+        return ok(reason, cluster="target")
+    missing = sorted(host_names(context, "source") - host_names(context, "target"))
     values = {"value": len(missing), "threshold": 0, "cluster": "target"}
     if missing:
         fix = "move the other apps first, or give it the policy upsert-only or another txtOwnerId on the target"
@@ -47,20 +57,16 @@ def dns_names_are_kept(context: Context) -> CheckResult:
     return ok("the target has a route for each host of the source", **values)
 
 
-def _hosts(context: Context, side: str) -> set[str]:
-    """The hosts for which the external-dns of a cluster has records."""
-    objects = {ObjectKey(kind, *_place(found)): found for kind in (*ROUTE_KINDS, "Service") for found in readable(context, side, kind) or ()}
-    published = [key for key, found in objects.items() if str(value_at(found, _EXCLUDE)) != "true"]
+def host_names(context: Context, side: str, *, with_excluded: bool = False) -> set[str]:
+    """The hosts of a cluster's routes and Services. `with_excluded`: also those for which external-dns has no record."""
+    objects = {ObjectKey.parse(f"{kind}/{name_of(found)}"): found for kind in _PUBLISHED for found in readable(context, side, kind) or ()}
+    published = [key for key, found in objects.items() if with_excluded or str(value_at(found, EXCLUDE)) != "true"]
     of_routes = {rule.host for key in published if key.kind != "Service" for rule in rules_of(key, objects)}
     return (of_routes | {name for key in published for name in _annotated_names(objects[key])}) - {ANY_HOST}
 
 
-def _place(manifest: Mapping[str, Any]) -> tuple[str, str]:
-    return manifest["metadata"]["namespace"], manifest["metadata"]["name"]
-
-
 def _annotated_names(manifest: Mapping[str, Any] | None) -> list[str]:
-    return [name.strip() for name in str(value_at(manifest, _HOST_NAME) or "").split(",") if name.strip()]
+    return [name.strip() for path in DNS_TARGETS.values() for name in str(value_at(manifest, path) or "").split(",") if name.strip()]
 
 
 @check(scenario="dns-two-owners", sources="facts/external-dns#two-clusters-with-one-owner")
@@ -71,11 +77,8 @@ def dns_has_one_owner(context: Context) -> CheckResult:
     both = sorted(source if _NO_REGISTRY in target else target if _NO_REGISTRY in source else source & target)
     values |= {"value": len(both), "threshold": 0, "cluster": "both"}
     if both and not _excluded(context):
-        return block(
-            f"external-dns uses the same owner id on both clusters: {', '.join(both)}",
-            "commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation",
-            **values,
-        )
+        fix = "commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation"
+        return block(f"external-dns uses the same owner id on both clusters: {', '.join(both)}", fix, **values)
     if both:
         return ok(f"both clusters use the owner id {', '.join(both)}, but the app's routes on the target are excluded", **values)
     return ok(f"owner id on the source: {values['source']}; on the target: {values['target']}", **values)
@@ -84,27 +87,15 @@ def dns_has_one_owner(context: Context) -> CheckResult:
 def _owners(context: Context, side: str) -> set[str]:
     """The owner id of each external-dns that runs. Without a registry, it takes every record for its own."""
     running = (_arguments(one) for one in context.list(side, "Deployment") if is_on(one))
-    return {_NO_REGISTRY if _flag(arguments, _REGISTRY) == "noop" else _owner(arguments) for arguments in running if arguments is not None}
+    return {_NO_REGISTRY if arguments[_REGISTRY] == "noop" else arguments[_OWNER] for arguments in running if arguments is not None}
 
 
-def _owner(arguments: list[str]) -> str:
-    return _flag(arguments, _OWNER) or "default"
-
-
-def _arguments(deployment: Mapping[str, Any]) -> list[str] | None:
-    """The arguments of external-dns; None if the workload does not run it."""
+def _arguments(deployment: Mapping[str, Any]) -> dict[str, str] | None:
+    """The value of each flag of external-dns, with its defaults; None if the workload does not run it."""
     containers = value_at(deployment, "spec.template.spec.containers") or []
     found = [container for container in containers if "external-dns" in str(container.get("image", ""))]
-    return [str(arg) for container in found for arg in [*(container.get("command") or []), *(container.get("args") or [])]] if found else None
-
-
-def _flag(args: list[str], name: str) -> str:
-    for n, arg in enumerate(args):
-        if arg.startswith(f"{name}="):
-            return arg.partition("=")[2]
-        if arg == name and n + 1 < len(args):
-            return args[n + 1]
-    return ""
+    words = (word for container in found for key in ("command", "args") for arg in container.get(key) or () for word in str(arg).split("=", 1))
+    return {_OWNER: "default", _POLICY: "sync", _REGISTRY: "txt", **dict(pairwise(words))} if found else None
 
 
 def _excluded(context: Context) -> bool:
@@ -112,7 +103,7 @@ def _excluded(context: Context) -> bool:
     inventory = inventory_of(context)
     named = [port.service_ref("target") for port in inventory.open_ports if _annotated_names(context.get(port.service_ref("source")).object)]
     for ref in dict.fromkeys([*(host.ref("target") for host in inventory.hosts), *named]):
-        copies = (found for found in readable(context, "target", ref.kind) or () if _place(found) == (ref.namespace, ref.name))
-        if str(value_at(next(copies, None), _EXCLUDE)) != "true":
+        copies = (found for found in readable(context, "target", ref.kind) or () if name_of(found) == f"{ref.namespace}/{ref.name}")
+        if str(value_at(next(copies, None), EXCLUDE)) != "true":
             return False
     return True

@@ -19,6 +19,7 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.pools import ipv4_network
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
@@ -137,6 +138,8 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     if local and inventory.strategy == ROLLING:
         sentences.append(f"{listed(list(local))} has externalTrafficPolicy Local, but clients that use K3s arrive with the address of a Pod of Talos")
         fixes.append("if the app admits or bans clients by their address, give them an address of Talos at the switchover")
+    if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
+        sentences, fixes = [risk], [POD_ON_EACH_NODE]
     nodes = context.list("target", "Node") if inventory.network_needs.pod_networks and context.has_target else ()
     of_target = [network for node in nodes if (network := ipv4_network(str(value_at(node, "spec.podCIDR"))))]
     named = [network for text in inventory.network_needs.pod_networks if (network := ipv4_network(text))]

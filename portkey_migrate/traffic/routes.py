@@ -175,13 +175,10 @@ def _missing(context: Context, host: Host) -> Iterator[tuple[str, str]]:
 
 def _default_certificate(context: Context, hosts: tuple[Host, ...]) -> Iterator[tuple[str, str]]:
     """The TLSStore `default` acts on all routes, so it is part of the platform."""
-    needing = [host.name for host in hosts if host.https and host.kind not in GATEWAY_ROUTES and TRAEFIK in (host.served_by or _product(context))]
+    planned = inventory_of(context).platforms.get("source", {}).get("ingress", "")
+    needing = [host.name for host in hosts if host.https and host.kind not in GATEWAY_ROUTES and TRAEFIK in (host.served_by or planned)]
     if needing and (store := _default_store(context, "source")) and _default_store(context, "target") == "":
         yield f"K3s serves {listed(needing)} with the certificate of {store}, and Talos has none", "create it on Talos, with its Secret"
-
-
-def _product(context: Context) -> str:
-    return inventory_of(context).platforms.get("source", {}).get("ingress", "")
 
 
 def _default_store(context: Context, side: str) -> str | None:

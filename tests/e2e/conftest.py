@@ -45,7 +45,7 @@ def pytest_collection_modifyitems(items):
         machines = sample.choose([item.nodeid for item in items if "talos" in item.fixturenames], 4, "talos")
         items[:] = [item for item in items if "talos" not in item.fixturenames or item.nodeid in machines]
         slow = [item for item in items if "clusters" in item.fixturenames and item.path.name not in WHOLE_MIGRATIONS]
-        quick_to_build = (item for item in slow if not {"flux", "orders"} & {*item.fixturenames})
+        quick_to_build = (item for item in slow if not {"flux", "orders", "pools"} & {*item.fixturenames})
         chosen = sample.choose(list(dict.fromkeys(map(_migration_of, quick_to_build))), 1, "e2e")
         items[:] = [item for item in items if item not in slow or _migration_of(item) in chosen]
     for item in items:

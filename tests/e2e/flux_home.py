@@ -1,8 +1,6 @@
 """A case whose K3s gets its platform and its apps from Git, with Flux. The repository is `cases/flux-home`."""
 
-import json
 import re
-import subprocess
 
 from tests.e2e import programs
 from tests.e2e.case import CASES, OwnClusters
@@ -47,21 +45,6 @@ class FluxHome(OwnClusters):
         # cert-manager would make this one.
         self.source.kubectl(*create_secret, "acme-account", "--namespace=cert-manager", "--from-literal=tls.key=canary-of-the-account")
         wait_for("the release wiki", lambda: is_ready(self.source.get("/apis/helm.toolkit.fluxcd.io/v2/namespaces/wiki/helmreleases/wiki")))
-
-    def use_printed_roles(self):
-        """From now on `migrate` has only the roles that it prints, and of their optional rules the one that lets it copy a role."""
-        files = []
-        for side, cluster in (("source", self.source), ("target", self.target)):
-            printed = self.start(f"roles {side}", stdout=subprocess.PIPE).communicate()[0]
-            role = re.sub(r"#(  - .*\n)#(.*\n)#(.*escalate.*\n)", r"\1\2\3", printed)
-            cluster.kubectl("apply", "--filename=-", stdin=role)
-            cluster.kubectl("create", "clusterrolebinding", "operator", "--clusterrole=portkey-migrate", "--user=operator")
-            kubeconfig = json.loads(cluster.kubeconfig.read_text())
-            kubeconfig["users"][0]["user"]["as"] = "operator"
-            files.append(self.home / f"{side}.kubeconfig")
-            files[-1].touch(0o600)
-            files[-1].write_text(json.dumps(kubeconfig))
-        self.environment["KUBECONFIG"] = ":".join(map(str, files))
 
     @staticmethod
     def wait_for_flux(cluster, revision):

@@ -42,6 +42,7 @@ class Operator:
     def __init__(self, folder, installed, clusters):
         self.folder, self.home = folder / PLAN_NAME, folder / "user"
         self.settings = self.home / ".config" / "portkey-migrate" / f"{PLAN_NAME}.yaml"
+        self.clusters = clusters
         self.folder.mkdir()
         self.settings.parent.mkdir(parents=True, mode=0o700)
         self.environment = {
@@ -101,6 +102,21 @@ class Operator:
         """Merges values into a file of the plan, such as "apps.yaml", or into `settings`."""
         path = self.folder / "phases" / file
         path.write_text(yaml.safe_dump(merged(yaml.safe_load(path.read_text()) if path.exists() else {}, change), sort_keys=False))
+
+    def use_printed_roles(self):
+        """From now on `migrate` has only the roles that it prints, and of their optional rules the one that lets it copy a role."""
+        files = []
+        for side, cluster in zip(("source", "target"), self.clusters, strict=True):
+            printed = self.start(f"roles {side}", stdout=subprocess.PIPE).communicate()[0]
+            role = re.sub(r"#(  - .*\n)#(.*\n)#(.*escalate.*\n)", r"\1\2\3", printed)
+            cluster.kubectl("apply", "--filename=-", stdin=role)
+            cluster.kubectl("create", "clusterrolebinding", "operator", "--clusterrole=portkey-migrate", "--user=operator")
+            kubeconfig = json.loads(cluster.kubeconfig.read_text())
+            kubeconfig["users"][0]["user"]["as"] = "operator"
+            files.append(self.home / f"{side}.kubeconfig")
+            files[-1].touch(0o600)
+            files[-1].write_text(json.dumps(kubeconfig))
+        self.environment["KUBECONFIG"] = ":".join(map(str, files))
 
     def kill_after(self, command, step):
         """Runs the command, and kills it with SIGKILL when it has completed a step whose name begins with `step`."""

@@ -84,6 +84,8 @@ SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
 #: The module in `go/` and the package of each program that shares a module with others. Any other module has the name of its program.
 SHARED_MODULES = {
     "machined": ("talos", "github.com/siderolabs/talos/internal/app/machined"),
+    "metallb-controller": ("metallb", "go.universe.tf/metallb/controller"),
+    "metallb-speaker": ("metallb", "go.universe.tf/metallb/speaker"),
     "talos-init": ("talos", "github.com/siderolabs/talos/internal/app/init"),
     "talos-installer": ("talos", "github.com/siderolabs/talos/cmd/installer"),
 }
@@ -93,10 +95,16 @@ BUILD_FLAGS = {
     "cloudnative-pg": (UNOPTIMISED,),
     "kine": (UNOPTIMISED,),
     "kustomize-controller": (UNOPTIMISED,),
+    "metallb": (UNOPTIMISED,),
     "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
 }
 #: These take longer to build than a sample takes to run, so no sample has a test of them.
-IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "talos-init", "talos-installer")
+IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "metallb-controller", "metallb-speaker", "talos-init", "talos-installer")
+#: The module and the file with the manifest of a program's release. It is installed as `release.yaml` beside the program.
+RELEASES = {
+    "cloudnative-pg": ("github.com/cloudnative-pg/cloudnative-pg", "releases/cnpg-{version}.yaml"),
+    "metallb-controller": ("go.universe.tf/metallb", "config/manifests/metallb-native.yaml"),
+}
 
 
 class Missing(Exception):
@@ -195,10 +203,10 @@ def _build(name: str) -> None:
     def build(folder: Path) -> None:
         arguments = ["-o", str(folder / name), _package(name)]
         _run([*command, *arguments], "https://go.dev/doc/install (1.25 or newer)", cwd=module, CGO_ENABLED="0", GOWORK="off")
-        if name == "cloudnative-pg":  # its module has the manifest of its release
-            listing = ["go", "list", "-m", "-f", "{{.Dir}} {{.Version}}", "github.com/cloudnative-pg/cloudnative-pg"]
+        if name in RELEASES:
+            listing = ["go", "list", "-m", "-f", "{{.Dir}} {{.Version}}", RELEASES[name][0]]
             source, _, version = subprocess.run(listing, cwd=module, capture_output=True, text=True, check=True).stdout.strip().rpartition(" v")
-            shutil.copyfile(Path(source, "releases", f"cnpg-{version}.yaml"), folder / "release.yaml")
+            shutil.copyfile(Path(source, RELEASES[name][1].format(version=version)), folder / "release.yaml")
 
     _install_once(_go_folder(name), f"{name} from its Go module", build)
 

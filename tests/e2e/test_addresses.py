@@ -1,27 +1,35 @@
-"""Node ports and addresses of load balancers follow their app, and `preflight` names what cannot."""
+"""With the real MetalLB, the addresses of an app and of the ingress move and return. `preflight` names what cannot follow an app."""
 
 import socket
+import time
+from contextlib import closing, contextmanager
 
 import pytest
 
 from tests.e2e.case import CASES
+from tests.e2e.judge.announcements import Announcements
 from tests.e2e.judge.users import ask
-from tests.e2e.site import platforms
-from tests.e2e.site.address_pools import API, AddressPools, addresses_of, balanced_services
+from tests.e2e.operating import PLAN_NAME
+from tests.e2e.site import metallb, traefik
 from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.platforms import addresses_of, balanced_services
 from tests.e2e.site.waiting import wait_for
 
-ADDRESS = "192.168.1.200"
-URL = f"http://{ADDRESS}:8000/"
+ADDRESS, INGRESS, INGRESS_OF_TALOS = "192.168.1.200", "192.168.1.202", "192.168.1.220"
+URL, BY_NAME = f"http://{ADDRESS}:8000/", "http://hub.home.arpa/"
+TASK = "task move-ingress-address"
 
 
 @pytest.fixture
-def pools(clusters, monkeypatch):
-    pools = AddressPools(dict(zip(clusters, ("192.168.1.200/30", "192.168.1.220/30"), strict=True)))
-    with monkeypatch.context() as patched:
-        patched.setattr(platforms, "assign_load_balancers", pools.reconcile)
-        yield pools
-    pools.remove()
+def pools(clusters):
+    with metallb.running(dict(zip(clusters, (("192.168.1.200/30", INGRESS), ("192.168.1.220/30", INGRESS_OF_TALOS)), strict=True))):
+        yield
+
+
+@pytest.fixture
+def turns(clusters, guest):
+    with closing(Announcements(guest, [cluster.machine for cluster in clusters], (ADDRESS, INGRESS, INGRESS_OF_TALOS))) as announcements:
+        yield announcements.turns
 
 
 def by_udp():
@@ -42,37 +50,86 @@ def assert_served_by(case, node, guest):
     assert guest.call(ask, "GET", URL, patience=1).status == 0
 
 
-def test_address_moves_with_its_app_and_never_has_two_holders(pools, case, guest):
-    case.deploy("hub.yaml", users={URL: "hub", "http://192.168.1.10:30081/": "hub"})
-    assert guest.call(ask, "GET", URL, patience=1).status == 0
+def test_addresses_of_an_app_and_of_the_ingress_move_and_return(pools, turns, case, guest):
+    case.source.patch(traefik.SERVICE, {"spec": {"loadBalancerSourceRanges": [f"{COMPUTER}/32"]}})
+    case.site.set_address("hub.home.arpa", INGRESS)
+    case.deploy("hub.yaml", users={URL: "hub", BY_NAME: "hub", "http://192.168.1.10:30081/": "hub"})
+    assert [guest.call(ask, "GET", url, patience=1).status for url in (URL, BY_NAME)] == [0, 0]
     case.init()
+    plan = "".join(file.read_text() for file in (case.folder / "phases").glob("*.yaml"))
+    assert ("move-ingress-address" in plan, "names-lead-to-talos" in plan) == (True, False)
+    case.use_printed_roles()
+    move_the_app(case, guest)
+    move_the_ingress(case, guest)
+    return_both(case, guest)
+    assert turns == {ADDRESS: ["attic", "cellar", "attic"], INGRESS: ["attic", "cellar", "attic"], INGRESS_OF_TALOS: ["cellar"]}
+    assert (metallb.names(case.target), len(balanced_services(case.target)), case.faults()) == (["lan", "lan"], 1, [])
+
+
+def move_the_app(case, guest):
     case.migrate("advance app hub --to prepared -y")
     assert_served_by(case, "attic", guest)
 
-    case.kill_after("advance app hub --to protected -y", "release-service-address:")
+    case.kill_after("advance app hub --to protected -y", "release-service-address:source/hub/web")
     # The released address returns to the pool of K3s, where another Service can get it.
     late = {"type": "LoadBalancer", "loadBalancerIP": ADDRESS, "ports": [{"port": 81}]}
-    metadata = {"name": "late", "annotations": {"metallb.io/allow-shared-ip": "hub"}}
-    case.source.request("POST", "/api/v1/namespaces/default/services", {"metadata": metadata, "spec": late}).raise_for_status()
+    case.source.request("POST", "/api/v1/namespaces/default/services", {"metadata": {"name": "late"}, "spec": late}).raise_for_status()
     wait_for("its address", lambda: addresses_of(case.source.get("/api/v1/namespaces/default/services/late")))
     output, held_by = case.migrate("advance app hub --to protected -y", status=None), holders(case)
     case.source.kubectl("delete", "service", "late", "--namespace=default")
     assert (f"default/late still has {ADDRESS} on K3s" in output, held_by) == (True, ["attic"]), "address-is-free has to wait"
-    case.migrate("advance app hub --to protected -y")
+    assert "change in DNS" not in case.migrate("advance app hub --to protected -y")
     assert_served_by(case, "cellar", guest)
+    assert [dns_target(cluster) for cluster in case.clusters] == [ADDRESS, None]
+    case.migrate("advance app hub -y")
 
-    case.kill_after("rollback app hub -y", "undo-take-service-address:")
-    case.migrate("rollback app hub --to planned -y")
+
+def dns_target(cluster):
+    return cluster.get("/api/v1/namespaces/hub/services/web")["metadata"]["annotations"].get("external-dns.alpha.kubernetes.io/target")
+
+
+@contextmanager
+def ingress_moves(case):
+    """The question of the task announces this outage."""
+    start = time.time()
+    yield
+    case.judge.wait_until_served({"hub"})
+    case.excused_outages.append((start, time.time()))
+
+
+def move_the_ingress(case, guest):
+    ports, of_talos = case.source.get(traefik.SERVICE)["spec"]["ports"], case.target.get(traefik.SERVICE)
+    case.source.patch(traefik.SERVICE, {"spec": {"ports": [*ports, {"name": "ssh", "port": 2222}]}})
+    output = case.migrate(f"advance {TASK} -y", status=None)
+    case.source.patch(traefik.SERVICE, {"spec": {"ports": ports}})
+    assert "kube-system/traefik on Talos lacks the port 2222/TCP" in output, "ingress-address-can-move has to block"
+    with ingress_moves(case):
+        assert f"K3s has released {INGRESS}" in case.migrate(f"advance {TASK} -y")
+    assert case.target.get(traefik.SERVICE) == of_talos, "GitOps would revert a change of this Service"
+    assert [ask("GET", BY_NAME, at=address).node for address in (INGRESS, INGRESS_OF_TALOS)] == ["cellar", "cellar"]
+    assert guest.call(ask, "GET", BY_NAME, patience=1).status == 0
+    case.migrate("guard")
+
+
+def return_both(case, guest):
+    rollback = f"rollback app hub -y --confirm {PLAN_NAME}"
+    case.kill_after(rollback, "undo-take-service-address:")
+    assert "change in DNS" not in case.migrate(rollback)
+    assert case.served_by(BY_NAME) == "attic"
+    assert f"migrate rollback {TASK}" in case.migrate(f"{rollback} --to planned", status=None)
+    with ingress_moves(case):
+        case.migrate(f"rollback {TASK} -y")
+    case.migrate(f"{rollback} --to planned")
     assert (holders(case), case.served_by(URL), wait_for("an answer by UDP", by_udp)) == (["attic"], "attic", ["attic", COMPUTER])
-    assert guest.call(ask, "GET", URL, patience=1).status == 0
-    assert (pools.conflicts, pools.names(case.target), case.faults()) == ([], ["lan", "lan"], [])
+    assert [guest.call(ask, "GET", url, patience=1).status for url in (URL, BY_NAME)] == [0, 0]
+    assert dns_target(case.source) is None
 
 
 def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
     case.source.kubectl("apply", f"--filename={CASES / 'tangled.yaml'}")
     case.target.kubectl("create", "namespace", "other")
     case.target.kubectl("create", "service", "nodeport", "other", "--namespace=other", "--tcp=80", "--node-port=30077")
-    case.target.patch(f"{API}/ipaddresspools/lan", {"spec": {"addresses": ["192.168.1.200/30"]}})
+    case.target.patch(f"{metallb.API}/ipaddresspools/lan", {"spec": {"addresses": ["192.168.1.200/30"]}})
     wait_for("the address", lambda: addresses_of(case.source.get("/api/v1/namespaces/tangled/services/web")))
     case.init()
     try:

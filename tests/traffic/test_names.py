@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.core.model import Cluster, Node, NodeInventory
+from portkey_migrate.core.model import Cluster, Node, NodeInventory, Task
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from tests.support.speedtest import HOST, node
 from tests.traffic.home_on_loopback import ADDRESSES, Home
@@ -24,11 +24,12 @@ def home(clusters):
     new.stop()
 
 
-def check(home, id_, **settings):
+def check(home, id_, tasks=(), **settings):
     nodes = {"attic": Node("attic", 0, "controlplane")}
     plan = SimpleNamespace(
         apps={"speedtest": None}, nodes=nodes, source=Cluster("k3s"), target=Cluster("talos"), platforms=home.clusters.inventory.platforms
     )
+    plan.tasks = {name: Task(name, name) for name in tasks}
     return home.check(id_, **{"plan": plan, "has_begun": True, **settings})
 
 
@@ -90,3 +91,17 @@ def test_machine_is_not_converted_while_a_name_leads_to_it(home, address, verdic
     machine = NodeInventory("attic", NODE_OF_K3S, server=True, other_servers=("192.0.2.11",))
     assert check(home, "no-name-ends-with-k3s", machine=machine).verdict == verdict
     assert check(home, "no-name-ends-with-k3s", machine=replace(machine, other_servers=())).verdict == "block"
+
+
+def test_no_record_has_to_change_if_the_plan_moves_the_address(home):
+    home.dns[HOST], tasks = (K3S,), ["move-ingress-address"]
+    assert check(home, "names-lead-to-the-app", tasks, has_begun=False).verdict == "ok"
+    assert check(home, "names-lead-to-the-app", tasks, rolling_back=True).verdict == "ok"
+    assert check(home, "names-lead-to-talos", tasks).verdict == "ok"
+    assert check(home, "no-name-ends-with-k3s", tasks).fix == "migrate advance task move-ingress-address\nthen run the command again"
+
+
+def test_routes_on_talos_stay_while_the_address_of_the_ingress_is_there(home):
+    home.dns[HOST] = (K3S,)
+    result = check(home, "no-name-needs-talos", ["move-ingress-address"])
+    assert (result.verdict, result.fix.partition("\n")[0]) == ("block", "migrate rollback task move-ingress-address")

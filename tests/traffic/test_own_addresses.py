@@ -1,10 +1,12 @@
 """Node ports keep their number, addresses from a pool move with their app, and what cannot follow it is said before the move."""
 
+from dataclasses import replace
+
 import pytest
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.workloads.members import read_workloads
-from portkey_migrate.core.model import Change, Ref, value_at
+from portkey_migrate.core.model import Change, Ref, escape_key, value_at
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.addresses.steps import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
 from portkey_migrate.traffic.relays.discovery import read_relays
@@ -145,6 +147,37 @@ def test_node_port_keeps_its_number_unless_another_service_has_it(original, verd
     result = clusters.check("node-ports-are-free")
     assert (result.verdict, result.message) == (verdict, "node port 30080 of wiki/wiki belongs to mail/mail on Talos")
     assert [port["nodePort"] for port in change_of(KeepNodePorts("wiki", "wiki"), clusters)[0].after["spec.ports"]] == [30053, 31001]
+
+
+@pytest.mark.parametrize(
+    ("pool", "policy", "more_nodes", "verdict"),
+    [
+        (cilium({"start": "192.0.2.130"}), "Local", [manifest("Node//second")], "warn"),
+        (cilium({"start": "192.0.2.130"}), "Local", [], "ok"),
+        (cilium({"start": "192.0.2.130"}), "Cluster", [manifest("Node//second")], "ok"),
+        (TALOS_POOL, "Local", [manifest("Node//second")], "ok"),
+    ],
+)
+def test_cilium_can_announce_an_address_from_a_node_without_its_pod(pool, policy, more_nodes, verdict):
+    assert clusters_with(own(externalTrafficPolicy=policy), target=[*pool, *more_nodes]).check("addresses-can-move").verdict == verdict
+
+
+def test_local_policy_is_a_warning_before_several_machines_get_talos_at_once():
+    clusters = clusters_with(own(externalTrafficPolicy="Local"))
+    context = clusters.context(replace(clusters.inventory(), strategy="all-at-once"))
+    context = replace(context, systems={"source": clusters.systems["source"]}, plan=replace(clusters.plan, nodes=dict.fromkeys(("first", "second"))))
+    assert "Cilium's L2 announcement" in check_by_id("app-needs-no-peer-address").run(context).message
+
+
+@pytest.mark.parametrize("prefix", ["external-dns.alpha.kubernetes.io", "external-dns.kubernetes.io"])
+def test_name_of_a_parked_service_stays_at_its_address(prefix):
+    named, target = {f"{prefix}/hostname": "wiki.example.org"}, f"metadata.annotations.{escape_key(prefix)}/target"
+    clusters = clusters_with(own(annotations=named), target=[*TALOS_POOL, own("", annotations=named)])
+    for step in (KeepNodePorts("wiki", "wiki", parks=True), ReleaseServiceAddress("wiki", "wiki", ADDRESS)):
+        parked, context = change_of(step, clusters)
+        assert (parked.after[target], step.rollback(parked, context)[0].after[target]) == (ADDRESS, None)
+    assert change_of(TakeServiceAddress("wiki", "wiki", ADDRESS), clusters, release=(step, parked))[0].after[target] is None
+    assert target not in change_of(step, clusters_with(own(annotations={**named, f"{prefix}/target": "home.example.org"})))[0].after
 
 
 API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")

@@ -5,64 +5,29 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.apps.network.routes import (
-    ANY_HOST,
-    GATEWAY_API,
-    GATEWAY_ROUTES,
-    ROUTE_KINDS,
-    Manifest,
-    covers,
-    entry_points_of,
-    protocol_of,
-    rules_of,
-    tls_of,
-)
+from portkey_migrate.apps.network.routes import ANY_HOST, GATEWAY_API, GATEWAY_ROUTES, Manifest, covers, entry_points_of, protocol_of, tls_of
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
+from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Host, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP, UDP
+from portkey_migrate.core.model.plan import PlatformNames
 
-# ---- the address of the ingress, which can move to Talos ----
-
-ADDRESS_POOL = "address-pool"  # the step that creates the pool
-POOL_BLOCKS = "spec.blocks"
+# ---- the ingress controller that the plan names ----
 
 
-def addresses(context: Context, side: Side) -> list[str]:
-    """The addresses at which the ingress of a cluster serves."""
-    return published_addresses(context.get(service_of(context, side)).object)
-
-
-def moving_address(context: Context) -> str:
-    """The address that moves. It is recorded in the pool, which is created while K3s still has it."""
-    pool = context.changes.get(ADDRESS_POOL)
-    blocks = (pool.after or {}).get(POOL_BLOCKS) if pool is not None else None
-    found = str(blocks[0]["start"]) if blocks else next(iter(addresses(context, "source")), "")
-    if not found:
-        why = f"the Service {context.names('source').ingress_service} has none; name the right one as `ingress-service` in phases/migration.yaml"
-        raise Blocked("the ingress of K3s has no address", why=why, hint="kubectl get service --all-namespaces")
-    return found
+def controller_service(context: Context, side: Side, product: str) -> Manifest | None:
+    """Its Service: the plan's `ingress-service`, whose default is that of ingress-nginx, or else one of type LoadBalancer in any namespace."""
+    if side not in context.systems:
+        return None
+    is_named = product == _DEFAULT_PRODUCT or context.names(side).ingress_service != PlatformNames.ingress_service
+    named = context.get(service_of(context, side)).object if is_named else None
+    return named or next((service for service in context.list(side, "Service") if is_controller_service(service, product)), None)
 
 
 def controller_address(context: Context, side: Side, product: str) -> str:
-    """The address of the ingress controller that the plan names. For ingress-nginx, the plan can also name its Service. "": it has none."""
-    if product == "ingress-nginx" and side in context.systems and (named := context.get(service_of(context, side)).object) is not None:
-        return next(iter(published_addresses(named)), "")
-    return address_of(context, side, product)
-
-
-def address_of(context: Context, side: Side, product: str) -> str:
-    """The address of an ingress controller, whatever the namespace of its Service. "": it has none."""
-    if side not in context.systems:
-        return ""
-    return next((next(iter(published_addresses(service)), "") for service in controller_services(context, side, product)), "")
-
-
-def controller_services(context: Context, side: Side, product: str) -> list[Mapping[str, Any]]:
-    """The Services of type LoadBalancer of all installations of an ingress controller."""
-    services = context.list(side, "Service")
-    return context.remembered(f"{product} on the {side}", lambda: [service for service in services if is_controller_service(service, product)])
+    """The address of that Service. "": it has none."""
+    return next(iter(published_addresses(controller_service(context, side, product))), "")
 
 
 def is_controller_service(service: Mapping[str, Any], product: str) -> bool:
@@ -76,7 +41,7 @@ def published_addresses(published: Mapping[str, Any] | None) -> list[str]:
 
 
 def service_of(context: Context, side: Side) -> Ref:
-    """The Service of ingress-nginx."""
+    """The plan's `ingress-service`."""
     return Ref(side, "Service", *context.names(side).ingress_service.split("/"))
 
 
@@ -244,16 +209,6 @@ def current_address(context: Context, side: Side, host: Host) -> str:
     """The address at which a cluster serves a host now; "" if none is found."""
     servers = route_servers(context, side)
     return servers.address(host.served_by, servers.get(ObjectKey("Ingress", host.namespace, host.ingress)) if host.kind == "Ingress" else None)
-
-
-def host_names(context: Context, side: str) -> set[str]:
-    """The hosts of all routes of a cluster."""
-    routes = {
-        ObjectKey(kind, route["metadata"]["namespace"], route["metadata"]["name"]): route
-        for kind in ROUTE_KINDS
-        for route in readable(context, side, kind) or ()
-    }
-    return {rule.host for key in routes for rule in rules_of(key, routes)}
 
 
 def readable(context: Context, side: str, kind: str) -> Sequence[Manifest] | None:

@@ -51,8 +51,12 @@ def service_of(context: Context, node: str) -> K3sService:
     return hosts_of(context).service(machine, role="server" if is_server else "agent")
 
 
+def addresses_of(node: Mapping[str, Any] | None) -> list[str]:
+    return [str(one["address"]) for one in value_at(node, "status.addresses") or () if one["type"] == "InternalIP"]
+
+
 def address_of(node: Mapping[str, Any] | None) -> str:
-    return next((str(one["address"]) for one in value_at(node, "status.addresses") or () if one["type"] == "InternalIP"), "")
+    return next(iter(addresses_of(node)), "")
 
 
 def is_voter(node: Mapping[str, Any]) -> bool:

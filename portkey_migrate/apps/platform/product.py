@@ -10,7 +10,6 @@ from typing import ClassVar, TypeVar
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder
-from portkey_migrate.apps.network.route_addresses import controller_address
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked, NotServed, UnknownName
@@ -143,10 +142,6 @@ class Ingress(Product):
     """An ingress controller. A move changes none of its routes."""
 
     ingress_class: ClassVar[str]  # the IngressClass of its Ingresses
-
-    def address(self, context: Context) -> str:
-        """The address on which it serves; "" if it has none."""
-        return controller_address(context, self.side, self.name)
 
 
 def listing(side: Side, namespace: str, *kinds: str) -> list[PlannedCall]:

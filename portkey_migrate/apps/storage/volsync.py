@@ -190,7 +190,7 @@ def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref
 _REPOSITORY = "RESTIC_REPOSITORY"
 _SECRET = "spec.restic.repository"  # noqa: S105 (a field path)
 #: With these, Flux leaves an object as it is (facts/flux#drift).
-_NOT_RECONCILED = {
+NOT_RECONCILED = {
     f"metadata.annotations.{escape_key(key)}": "disabled"
     for key in ("kustomize.toolkit.fluxcd.io/reconcile", "helm.toolkit.fluxcd.io/driftDetection")
 }
@@ -259,7 +259,7 @@ class CopyBackupSchedule(CopyObject):
         content = {path: value for path, value in super().content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
         if content.get(_SECRET):
             content[_SECRET] = secret_on_target(context, self.namespace, content[_SECRET])
-        return content | (_NOT_RECONCILED if is_deployed_by_flux(context) else {})
+        return content | (NOT_RECONCILED if is_deployed_by_flux(context) else {})
 
 
 # ---- schedules ----

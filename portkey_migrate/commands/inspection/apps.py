@@ -80,8 +80,7 @@ def describe_apps(assignment: Assignment, mounts: Sequence[Mount], gitops: str) 
 
 def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting) -> FoundApp:
     called = (assignment.places[service].apps for workload in app.workloads for service in assignment.calls_of(workload))
-    services = (assignment.objects[key] for key in app.of_kind("Service"))
-    addresses = (place.get("ip") for service in services for place in value_at(service, "status.loadBalancer.ingress") or [])
+    addresses = (address for key in app.of_kind("Service") for address in published_addresses(assignment.objects[key]))
     own_services = [key for key in app.owned if key.kind == "Service"]
     return FoundApp(
         name=app.name,
@@ -92,7 +91,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         hosts=tuple(_hosts(app, assignment)),
         calls=tuple(sorted({name for apps in called if app.name not in apps for name in apps})),
         nodes=_nodes(app, assignment),
-        addresses=tuple(dict.fromkeys(filter(None, addresses))),
+        addresses=tuple(dict.fromkeys(addresses)),
         moving_addresses=tuple(published_addresses(assignment.objects[key])[0] for key in own_services if can_move(key, own_services, assignment)),
     )
 

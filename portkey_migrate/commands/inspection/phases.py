@@ -8,10 +8,12 @@ from typing import NamedTuple
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection import gitops, installs
 from portkey_migrate.commands.inspection.apps import FoundApp
-from portkey_migrate.commands.inspection.home import CONTROL_PLANES, Home
+from portkey_migrate.commands.inspection.home import CONTROL_PLANES, Home, gives_addresses
 from portkey_migrate.commands.inspection.installs import Item
+from portkey_migrate.commands.inspection.products import ingress_services
 from portkey_migrate.core.model import EXPORTED
-from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
 
 #: The task that waits for the operator's Talos cluster.
 TALOS_RUNS = "talos-runs"
@@ -128,14 +130,13 @@ def _joined(machines: Sequence[str]) -> list[Row]:
 def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     """`machines`: those that are converted in this phase."""
     yield from gitops.tasks_after_apps(home)
-    pools = home.source.all("CiliumLoadBalancerIPPool") and (home.target is None or home.target.all("CiliumLoadBalancerIPPool"))
-    address_moves = bool(pools) and {product.ingress for product in home.products} == {"ingress-nginx"}
-    if address_moves:
-        yield Item({"task": "move-ingress-address"}, f"{', '.join(home.addresses('source'))} moves to Talos")
-    # The conversion of the last server checks the names too.
-    if any(app.hosts for app in home.apps) and not (address_moves and machines):
-        yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
-    has_pool = home.target is None or home.target.all(*(product.pool_kind for product in LOAD_BALANCERS))
+    has_pool = home.target is None or home.target.all(*(product.pool_kind for product in LOAD_BALANCERS)) or not gives_addresses(home.target)
+    services = [ObjectKey.parse(f"Service/{name}") for name in ingress_services(home.source, home.products[0].ingress)]
+    if any(app.hosts for app in home.apps):  # after either task, `migrate finish` and the conversion of the last server check the names
+        if has_pool and len(services) == 1 and can_move(services[0], services, home.assignment):
+            yield Item({"task": "move-ingress-address"}, "so your DNS records and port forwarding stay as they are")
+        else:
+            yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
     moving = {address for app in home.apps if has_pool and not app.installed for address in app.moving_addresses}
     ending = {app.name: [address for address in app.addresses if address not in moving] for app in home.apps}
     if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:

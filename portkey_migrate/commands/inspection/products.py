@@ -121,16 +121,16 @@ def unusual_names(contents: Contents, products: Products) -> dict[str, str]:
     namespaces = Counter(application["metadata"]["namespace"] for application in contents.all("Application"))
     if products.gitops == ARGOCD and namespaces and PlatformNames.argocd_namespace not in namespaces:
         names["argocd-namespace"] = namespaces.most_common(1)[0][0]
-    services = _ingress_services(contents)
+    services = ingress_services(contents)
     if products.ingress == "ingress-nginx" and len(services) == 1 and services != [PlatformNames.ingress_service]:
         names["ingress-service"] = services[0]
     return names
 
 
-def _ingress_services(contents: Contents) -> list[str]:
-    """The Services through which users reach ingress-nginx, as NAMESPACE/NAME."""
+def ingress_services(contents: Contents, product: str = "ingress-nginx") -> list[str]:
+    """The Services through which users reach an ingress controller, as NAMESPACE/NAME."""
     services = {f"{service['metadata']['namespace']}/{service['metadata']['name']}": service for service in contents.all("Service")}
-    return [name for name, service in services.items() if name == PlatformNames.ingress_service or is_controller_service(service, "ingress-nginx")]
+    return [name for name, service in services.items() if name == f"{product}/{product}-controller" or is_controller_service(service, product)]
 
 
 def _gitops(contents: Contents) -> str:
@@ -142,7 +142,7 @@ def _gitops(contents: Contents) -> str:
 
 def _ingress(contents: Contents) -> str:
     found = {"traefik", "ingress-nginx"} & set(components(contents))
-    found |= {"ingress-nginx"} if _ingress_services(contents) else set()
+    found |= {"ingress-nginx"} if ingress_services(contents) else set()
     classes = Counter(dict.fromkeys(sorted(found), 0))
     for one in contents.all("Ingress"):
         name = "traefik" if "traefik" in str(value_at(one, "spec.ingressClassName") or "") else "ingress-nginx"

@@ -26,7 +26,7 @@ _INGRESSES = ("traefik", "ingress-nginx")
 #: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.
 _CLASSES = {NFS: NFS_CLASS, CEPH_RBD: CEPH_CLASS}
 _POOL = 10  # addresses for Services
-_NEED_NO_MACHINE = ("export-k3s", "names-lead-to-talos")
+_NEED_NO_MACHINE = ("export-k3s", "move-ingress-address", "names-lead-to-talos")
 _ALWAYS = (
     "Each container answers requests with a fixed page. A Pod needs no resources, and can run on any node.",
     "How much data a volume contains is not known. Each copy takes as long as for a full volume.",
@@ -84,8 +84,6 @@ def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
     for item in (item for item in items if item.values.get("task") not in _NEED_NO_MACHINE):
         if item.values.get("task") == "vm-snapshots":
             yield "task/vm-snapshots", "the simulated machines are no VMs"
-        elif item.values.get("task") == "move-ingress-address":
-            yield "task/move-ingress-address", "the ingress gets its address from MetalLB, and only that of Cilium can be moved"
         elif home.target is None and "ask" not in item.values:
             yield from ((f"{kind}/{item.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in item.values)
         elif "copies" in item.values or "k3s:" in str(item.values.get("run")):

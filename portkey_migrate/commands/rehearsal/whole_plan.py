@@ -39,7 +39,7 @@ def rehearse(request: RehearsalRequest, home: Path, state: Path, scratch: Path) 
 
 def _ends_k3s(plan: Plan) -> bool:
     """A plan that only moves apps leaves their names on K3s, so it cannot be finished. If everything moves at once, K3s ends with its machines."""
-    moves_names = plan.all_at_once is None and any(task.method == "names-lead-to-talos" for task in plan.tasks.values())
+    moves_names = plan.all_at_once is None and any(task.method in ("move-ingress-address", "names-lead-to-talos") for task in plan.tasks.values())
     return moves_names or any(node.new is None for node in plan.nodes.values())
 
 
@@ -56,7 +56,8 @@ def _document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]:
     nodes = [{"name": name, "state": states.get(f"{NODE}/{name}", "")} for name in rehearsal.plan.nodes]
     judgement = rehearsal.lab.ask("verdict", request={"apps": []})
     lost = {side: sum(_caused_by_steps(one) for one in judgement["control_plane_outages"] if one["cluster"] == side) for side in ("source", "target")}
-    temporary = [name for name in judgement["leftovers"] if name.rpartition("/")[2].startswith("pm-")]
+    in_use = () if rehearsal.request.rollback_at else ("pm-address-", "pm-ingress-address")  # for the addresses that have moved
+    temporary = [name for name in judgement["leftovers"] if (own := name.rpartition("/")[2]).startswith("pm-") and not own.startswith(in_use)]
     document |= {"phases": phases, "nodes": nodes, "quorum_lost_seconds": lost, "left_behind": temporary}
     expected = PENDING if rehearsal.request.rollback_at else CLOSED
     found = problems(states, [phase["name"] for phase in phases], expected, temporary)

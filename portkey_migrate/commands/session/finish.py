@@ -37,7 +37,7 @@ from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
 from portkey_migrate.moves.triggers.finish import Finish, Reclaim
-from portkey_migrate.traffic.addresses.steps import ServiceAddressPool
+from portkey_migrate.traffic.addresses.steps import ForAddress
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers.record import Severity
 
@@ -201,8 +201,8 @@ class Finisher:
         yield from self._in_the_clusters(changes, context)
         yield from (Listed(_TALOS, reason, name) for reason, name in not_from_git(context))
         for step, row in sent_steps(context):
-            if isinstance(step, ServiceAddressPool) and row.change is not None and row.change.call == "create":
-                yield Listed(_TALOS, "address pool of an app", row.change.ref.name)
+            if isinstance(step, ForAddress) and row.change is not None and row.change.call == "create":
+                yield Listed(_TALOS, "for a moved address; put it in Git", _name(row.change.ref))
             elif isinstance(step, SnapshotFiles):
                 yield Listed("file server", "snapshots by your command", step.task)
             elif isinstance(step, Blocklist) and row.change is not None:

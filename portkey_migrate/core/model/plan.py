@@ -200,7 +200,7 @@ class PlatformNames:
     """Where the parts of a cluster's platform are. The defaults are what a plan without these keys has always meant."""
 
     argocd_namespace: str = "argocd"
-    ingress_service: str = "ingress-nginx/ingress-nginx-controller"  # of ingress-nginx, as NAMESPACE/NAME
+    ingress_service: str = "ingress-nginx/ingress-nginx-controller"  # of the ingress controller, as NAMESPACE/NAME
     global_secrets: tuple[str, ...] = ("global-secrets",)  # the namespaces whose Secrets `seed-global-secrets` copies
     secret_generators: tuple[str, ...] = ("secret-generator",)  # how the names of Jobs begin that generate passwords
     git_folder: str = ""  # Talos' own folder in the repository; "": beside that of K3s

@@ -185,7 +185,7 @@ class ClusterEntry(Entry):
     gitops: Name = Field("argocd", description="The GitOps engine that deploys the apps.")
     ingress: Name = Field("ingress-nginx", description="The ingress controller that the users reach.")
     argocd_namespace: Name = Field(PlatformNames.argocd_namespace, description="The namespace of the Applications of Argo CD.")
-    ingress_service: NamespacedName = Field(PlatformNames.ingress_service, description="The Service of ingress-nginx, as NAMESPACE/NAME.")
+    ingress_service: NamespacedName = Field(PlatformNames.ingress_service, description="The Service of the ingress, as NAMESPACE/NAME.")
     volumes: Text | None = Field(None, description="Has no effect: each volume has its own way.", json_schema_extra={"deprecated": True})
 
     def facts(self) -> dict[str, str]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from urllib.parse import urlsplit
 
-from portkey_migrate.apps.network.route_addresses import host_names
-from portkey_migrate.apps.network.routes import ANY_HOST, covers
+from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.network.routes import covers
 from portkey_migrate.apps.nodes.k3s_servers import address_of as machine_address
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, bl
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
 from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS, exports_of
+from portkey_migrate.traffic.external_dns import host_names
 
 _SHOWN = 8
 
@@ -36,9 +37,8 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
             f"this machine, {own_name}, becomes a Talos machine. It holds the state of the migration", "run `migrate` on another computer", **values
         )
     services = context.list("source", "Service")
-    served = {str(one.get("ip")) for service in services for one in value_at(service, "status.loadBalancer.ingress") or []}
-    served |= {str(address) for service in services for address in value_at(service, "spec.externalIPs") or []}
-    if host and (host in served or any(name != ANY_HOST and covers(name, host) for name in host_names(context, "source"))):
+    served = {address for service in services for address in (*published_addresses(service), *(value_at(service, "spec.externalIPs") or ()))}
+    if host and (host in served or any(covers(name, host) for name in host_names(context, "source", with_excluded=True))):
         return block(f"K3s serves {host}, where the exports are", "phases/migration.yaml: all-at-once: exports", **values)
     place = f"the exports are on {host}" if host else "the exports are in a folder of this machine"
     return _warning_about_key(context) or ok(place, **values)

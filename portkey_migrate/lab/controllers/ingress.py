@@ -249,8 +249,9 @@ class IngressController(Controller):
         return next(iter(self.addresses(world)), "")
 
     def addresses(self, world: Simulation) -> list[str]:
-        service = self.get(world, "Service", *self.service)
-        return [one["ip"] for one in items_at(service, "status", "loadBalancer", "ingress")]
+        """Those of its Service, in whatever namespace it was installed, and of the second one that a move gives it."""
+        own = (one for (_, name), one in world.store.objects[self.cluster]["Service"].items() if name in (self.service[1], "pm-ingress-address"))
+        return [one["ip"] for service in own for one in items_at(service, "status", "loadBalancer", "ingress")]
 
     def _build_configuration(self, world: Simulation) -> Configuration:
         hosts: dict[str, list[Location]] = {}

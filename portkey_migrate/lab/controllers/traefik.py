@@ -162,6 +162,7 @@ class Traefik(IngressController):
     """One cluster's Traefik behind the address of its Service."""
 
     name = "traefik"
+    service = ("kube-system", "traefik")
     kinds = frozenset({"Ingress", "IngressClass", "IngressRoute", "Middleware", "ServersTransport", "Service", "EndpointSlice", "Secret"})
 
     def __init__(self, cluster: str) -> None:
@@ -192,11 +193,6 @@ class Traefik(IngressController):
             return ingress["metadata"].get("annotations", {}).get("kubernetes.io/ingress.class", "") in ("", "traefik")
         ingress_class = self.get(world, "IngressClass", "", name)
         return ingress_class is not None and ingress_class["spec"].get("controller") == CONTROLLER
-
-    def addresses(self, world: Simulation) -> list[str]:
-        """Those of its Service, in whatever namespace it was installed."""
-        own = (one for one in self.list(world, "Service") if one["metadata"]["name"] == "traefik" and one["spec"].get("type") == "LoadBalancer")
-        return [one["ip"] for service in own for one in items_at(service, "status", "loadBalancer", "ingress")]
 
     # ---- the configuration ----
 

@@ -127,11 +127,13 @@ class ServiceAddresses(Controller):
         for pool in self.list(world, "CiliumLoadBalancerIPPool"):
             terms = items_at(pool, "spec", "serviceSelector", "matchExpressions")
             for block in items_at(pool, "spec", "blocks") if all(labels.get(term["key"]) in term["values"] for term in terms) else ():
-                if "cidr" in block:
-                    yield from map(str, ipaddress.ip_network(block["cidr"], strict=False))
-                elif "start" in block:
-                    first, last = ipaddress.ip_address(block["start"]), ipaddress.ip_address(block.get("stop", block["start"]))
-                    yield from (str(first + n) for n in range(int(last) - int(first) + 1))
+                yield from _range([block[key] for key in ("cidr", "start", "stop") if key in block])
+
+
+def _range(ends: list[str]) -> Iterator[str]:
+    """The addresses of one network, or those from a first to a last one."""
+    first, last = (ipaddress.ip_network(ends[end].strip(), strict=False)[end] for end in (0, -1))
+    return (str(first + n) for n in range(int(last) - int(first) + 1))
 
 
 def _addresses(service: Object) -> list[str]:
@@ -273,12 +275,7 @@ class MetalLB(ServiceAddresses):
     def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
         for pool in self.list(world, "IPAddressPool"):
             for block in items_at(pool, "spec", "addresses") if is_requested or pool["spec"].get("autoAssign", True) else ():
-                first, _, last = block.partition("-")
-                if last:
-                    start, end = ipaddress.ip_address(first.strip()), ipaddress.ip_address(last.strip())
-                    yield from (str(start + n) for n in range(int(end) - int(start) + 1))
-                else:
-                    yield from map(str, ipaddress.ip_network(block, strict=False))
+                yield from _range(block.split("-"))
 
 
 # ---- storage ----

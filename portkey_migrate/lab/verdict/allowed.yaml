@@ -31,7 +31,7 @@
   of: node
   reason: K3s gives a server that joins again a new member name
 - object: source/Service/ingress-nginx/ingress-nginx-controller
-  field: metadata.annotations.lbipam.cilium.io/ips
+  field: spec.loadBalancerIP
   of: node
   reason: the request for the address stays, so that K3s gets the same one again
 - object: target/Deployment/photos/photos

@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
@@ -206,7 +208,7 @@ def node_has_joined(context: Context) -> CheckResult:
     if machine["stage"] != "running" or (is_control_plane and not (machine["ready"] and has_role)):
         state = state_of(machine) if machine["stage"] != "running" else "is not ready in Talos" if has_role else f"lacks {CONTROL_PLANE_LABEL}"
         return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="Talos to start all its services", **values)
-    if address not in (reported := [*_internal_ips(node)]):
+    if address not in (reported := addresses_of(node)):
         fix = "unless that is intended, set machine.kubelet.nodeIP.validSubnets in its configuration"
         return warn(f"{name} has joined with the address {', '.join(reported)}, not {address}", fix, **values)
     return ok(f"{name} has joined the new cluster", **values)
@@ -324,10 +326,6 @@ def _list_members(context: Context, answering: Sequence[str]) -> str:
     return talosctl_line(context, addresses.get(next(iter([*answering, *addresses]), ""), "ADDRESS"), "etcd", "members")
 
 
-def _internal_ips(node: Mapping[str, Any]) -> Iterator[str]:
-    return (str(one["address"]) for one in value_at(node, "status.addresses") or () if one["type"] == "InternalIP")
-
-
 @check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
 def talos_etcd_is_healthy(context: Context) -> CheckResult:
     """Every control plane of Talos is a full member of its etcd and answers, so that another one can join."""
@@ -429,12 +427,10 @@ def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:
         yield from _kube_vip(context)
     for node in context.list(side, "Node"):
         if is_node_ready(node):  # a machine that was converted can be listed in both clusters for some minutes
-            yield from ((address, f"node {node['metadata']['name']}") for address in _internal_ips(node))
+            yield from ((address, f"node {node['metadata']['name']}") for address in addresses_of(node))
     for service in context.list(side, "Service"):
         meta: Mapping[str, Any] = service["metadata"]
-        for one in value_at(service, "status.loadBalancer.ingress") or ():
-            if one.get("ip"):
-                yield one["ip"], f"Service {meta['namespace']}/{meta['name']}"
+        yield from ((address, f"Service {meta['namespace']}/{meta['name']}") for address in published_addresses(service))
 
 
 def _kube_vip(context: Context) -> Iterator[tuple[str, str]]:

@@ -243,7 +243,7 @@ def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *undo(callers.after_relays(inventory)),
         *traffic_of(inventory).remove(stops=stops),
         *replication.remove(inventory),
-        *addresses.remove(inventory),
+        *undo(addresses.prepare(inventory)),
         *undo([MapUsbDevice(*app.usb)] if app.usb else []),
         # The scale to 0 is not undone: its undo would wait for Pods, whose start is blocked. Undoing `create_app` deletes the workloads.
         *(claims if inventory.installed and stops else [*undo(target.gitops.create_app(inventory)), *claims, *undo(copy_secrets(inventory))]),

@@ -8,9 +8,9 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok
-from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.volumes.claims import claims_have_their_volumes, volume_in_use
+from portkey_migrate.traffic.dns import address_task
 
 
 @check(
@@ -41,7 +41,9 @@ def rollback_is_possible(context: Context) -> CheckResult:
         foreign = quota["metadata"]["name"] != of_app(FENCE, inventory.own_name) or not value_at(quota, MADE_BY_FIELD)
         if foreign and str(value_at(quota, "spec.hard.pods")) == "0":
             missing.append(f"ResourceQuota {quota['metadata']['name']} blocks Pod starts and was not created by this move")
-    if moved := _task_that_took_the_address(context):
+    task, has_moved = address_task(context)
+    is_led_back = inventory.has_relays and "target" in context.identity  # by the relay on Talos, while that runs
+    if moved := task if has_moved and not is_led_back else "":
         missing.append("the address that users reach has moved to Talos")
     if not missing and not (claims := claims_have_their_volumes(context)).passes:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
@@ -50,11 +52,3 @@ def rollback_is_possible(context: Context) -> CheckResult:
         fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved else ""
         return block("; ".join(missing), fix, **values)
     return ok(f"{len(schedulable)} node{'' if len(schedulable) == 1 else 's'} can run Pods, {len(wanted)} objects exist", **values)
-
-
-def _task_that_took_the_address(context: Context) -> str:
-    """The task after which users could not reach the app on K3s; "" if there is none. While Talos runs, its relay leads them back."""
-    if context.plan is None or (inventory_of(context).has_relays and "target" in context.identity):
-        return ""
-    tasks = (name for name, task in context.plan.tasks.items() if task.method == MOVE_INGRESS_ADDRESS)
-    return next((name for name in tasks if context.migration.reached(f"task/{name}", "done")), "")

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import groupby
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
-from portkey_migrate.core.model import OpenPort, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, OpenPort, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses import pools
 
-_ONE_ADDRESS = "facts/platform-components#one-address-on-two-clusters"
+Obstacle = tuple[str, str]  # why an address cannot move, and the remedy
+POD_ON_EACH_NODE = "unless Cilium uses BGP, set `externalTrafficPolicy: Cluster` on K3s, or run a Pod on each node that announces"
+ONE_ADDRESS = "facts/platform-components#one-address-on-two-clusters"
 #: Seconds. The API server clears the status of a Service at once, and the node that announces the address follows without a report.
 _WITHDRAWAL = 1.0
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
@@ -24,12 +28,12 @@ _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its
 def clients_know_the_address(context: Context) -> CheckResult:
     """No client reaches the app at an address that ends with K3s: that of a node, or one that cannot move with the app."""
     inventory, staying = inventory_of(context), []
-    for (namespace, name), ports in _by_service([port for port in inventory.open_ports if not port.moves]).items():
+    for name, [*ports] in groupby((port for port in inventory.open_ports if not port.moves), _name):
         if ports[0].addresses:
-            new = published_addresses(context.get(Ref("target", "Service", namespace, name)).object)
-            staying.append(f"{namespace}/{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else 'no address yet'} on Talos")
+            new = published_addresses(context.get(ports[0].service_ref("target")).object)
+            staying.append(f"{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else 'no address yet'} on Talos")
         elif numbers := [str(port.node_port) for port in ports if port.node_port]:
-            staying.append(f"{namespace}/{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, also on those of K3s")
+            staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, also on those of K3s")
     sentences = [f"{'; '.join(staying)}. K3s leads TCP clients to Talos until it ends"] if staying else []
     fixes = ["before K3s ends, give the clients and your port forwarding an address of Talos"] if staying else []
     if on_nodes := list(_on_ports_of_nodes(context)):
@@ -62,75 +66,84 @@ def node_ports_are_free(context: Context) -> CheckResult:
     return warn(what, fix, **values) if all(port.addresses for port in taken) else block(what, fix, **values)
 
 
-@check(real_case=_REAL_CASE, sources=_ONE_ADDRESS)
+@check(real_case=_REAL_CASE, sources=ONE_ADDRESS)
 def addresses_can_move(context: Context) -> CheckResult:
     """Talos can announce each address that moves with the app, and neither cluster can give it to another Service."""
-    services = _by_service([port for port in inventory_of(context).open_ports if port.moves])
-    if not services:
+    ports = [port for port in inventory_of(context).open_ports if port.moves]
+    if not ports:
         return ok("no address moves with the app", value=0, threshold=0, cluster="both")
+    return judge_move(context, ports, _of_the_app(context, ports))
+
+
+def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Iterable[Obstacle]) -> CheckResult:
+    """Whether the addresses of these ports can move, for an app and for the ingress."""
     if not pools.pools_of(context, "target") and (unread := pools.unread_pool_kinds(context, "target")):
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
-    addresses = list(dict.fromkeys(ports[0].addresses[0] for ports in services.values()))
-    obstacles = dict(
-        [*(obstacle for ports in services.values() for obstacle in _obstacles(context, ports[0])), *_waiting_on_source(context, addresses)]
-    )
+    addresses = list(dict.fromkeys(port.addresses[0] for port in ports))
+    obstacles = dict([*own_obstacles, *(obstacle for address in addresses for obstacle in _of_the_clusters(context, address))])
     values = {"value": len(obstacles), "threshold": 0, "cluster": "both"}
     if obstacles:
         return block("; ".join(obstacles), dict.fromkeys(obstacles.values()), **values)
     note = f"While {listed(addresses)} moves, also in a rollback, it does not answer for some seconds, and open connections to it end."
+    if risk := dropped_by_cilium(context, ports):
+        return warn(risk, POD_ON_EACH_NODE, **values, **{FOR_THE_QUESTION: f"{note} {risk}."})
     return ok(f"{listed(addresses)} can move to Talos", **values, **{FOR_THE_QUESTION: note})
 
 
-def _obstacles(context: Context, port: OpenPort) -> Iterator[tuple[str, str]]:
-    """Why the address of a Service cannot move, each with its remedy."""
-    address, on_target = port.addresses[0], pools.pools_of(context, "target")
-    service = context.get(port.service_ref("source")).object or {}
-    if address not in published_addresses(service):
-        yield f"{_name(port)} does not have {address} on K3s any more", f"migrate rollback {context.subject.replace('/', ' ')} --to planned"
+def dropped_by_cilium(context: Context, ports: Iterable[OpenPort]) -> str:
+    """The warning for a Talos with Cilium that has or will have several nodes, or "". One that `migrate` creates gets Cilium."""
+    local = list(dict.fromkeys(_name(port) for port in ports if port.is_local and port.moves))
+    if not local or pools.product_of(context, "target") == pools.METALLB:
+        return ""
+    joined = context.list("target", "Node") if context.has_target else ()
+    nodes = {*(node["metadata"]["name"] for node in joined), *(context.plan.nodes if context.plan is not None else ())}
+    risk = "Cilium's L2 announcement can choose a node without its Pod, which drops all packets"
+    return f"Service {listed(local)} has externalTrafficPolicy Local. {risk}" if len(nodes) > 1 else ""
+
+
+def _of_the_app(context: Context, ports: Sequence[OpenPort]) -> Iterator[Obstacle]:
+    for port in {_name(port): port for port in ports}.values():
+        address, service = port.addresses[0], context.get(port.service_ref("source")).object or {}
+        if address not in published_addresses(service):
+            yield f"{_name(port)} does not have {address} on K3s any more", f"migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        if (product := pools.product_of(context, "target")) and pools.annotations_named(service, product.names_pool):
+            fix = f"in its manifest, replace the annotation address-pool with metallb.io/loadBalancerIPs: {address}"
+            yield f"{_name(port)} asks for a pool by its name, and {address} is in a pool of its own on Talos", fix
+
+
+def _of_the_clusters(context: Context, address: str) -> Iterator[Obstacle]:
     for holder in pools.holders_of(context, "target", address):
         yield f"{holder} has {address} on Talos already", "give that Service another address"
-    for pool in (pool for pool in on_target if pool.contains(address) and pool.name != pools.pool_name(address)):
-        yield (
-            f"the pool {pool.name} of Talos contains {address}, which K3s uses",
-            "take the addresses that K3s uses out of the pools of Talos. The move adds a pool for each one",
-        )
-    if not on_target:
-        yield "Talos has no pool of MetalLB or Cilium any more", "create one with addresses that K3s does not use"
-        return
-    product = on_target[0].product
-    if product.advertisement_kinds and not pools.advertisements_of(context, product):
+    for pool in (pool for pool in pools.pools_of(context, "target") if pool.contains(address) and pool.name != pools.pool_name(address)):
+        fix = "take the addresses that K3s uses out of the pools of Talos. The move adds a pool for each one"
+        yield f"the pool {pool.name} of Talos contains {address}, which K3s uses", fix
+    if (product := pools.product_of(context, "target")) is None:
+        yield "Talos has no pool of MetalLB or Cilium", "create one with addresses that K3s does not use"
+    elif product.advertisement_kinds and not pools.advertisements_of(context):
         yield f"{product.name} on Talos announces no address", "create an L2Advertisement or a BGPAdvertisement on Talos"
-    if pools.annotations_named(service, product.names_pool):
-        yield (
-            f"{_name(port)} asks for a pool by its name, and {address} is in a pool of its own on Talos",
-            f"in its manifest, replace the annotation address-pool with metallb.io/loadBalancerIPs: {address}",
-        )
-
-
-def _waiting_on_source(context: Context, addresses: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """A released address returns to its pool."""
-    requests = [name for product in pools.LOAD_BALANCERS for name in product.requests]
-    for service in context.list("source", "Service"):
+    for service in context.list("source", "Service"):  # a released address returns to its pool
         is_waiting = value_at(service, "spec.type") == "LoadBalancer" and not value_at(service, "status.loadBalancer.ingress")
-        requested = value_at(service, pools.REQUESTED_ADDRESS) or next(iter(pools.annotations_named(service, requests).values()), "")
-        if is_waiting and requested in ("", *addresses):
-            name = f"{service['metadata']['namespace']}/{service['metadata']['name']}"
-            yield f"{name} waits for an address on K3s, and would get the one that the app releases", "let it ask for another address, or delete it"
+        if is_waiting and all(value_at(service, request) in (None, "", address) for request in pools.REQUESTS):
+            yield f"{name_of(service)} waits for an address on K3s, and would get {address}", "let it ask for another address, or delete it"
 
 
-@check(real_case="test_addresses.py::test_address_moves_with_its_app_and_never_has_two_holders", when="moving", timeout=15.0, sources=_ONE_ADDRESS)
+@check(real_case="test_addresses.py::test_addresses_of_an_app_and_of_the_ingress_move_and_return", when="moving", timeout=15.0, sources=ONE_ADDRESS)
 def address_is_free(context: Context) -> CheckResult:
     """Before one cluster takes an address of the app: no Service of the other cluster has it, and the app's Services there do not ask for it."""
     taking, ports = context.changing, [port for port in inventory_of(context).open_ports if port.moves]
     address = next((port.addresses[0] for port in ports if taking is not None and port.service_ref(taking.system) == taking), "")
     if taking is None or not address:
         return unknown("no address of the app is moving", cluster="both")
-    side, cluster = ("source", "K3s") if taking.system == "target" else ("target", "Talos")
+    side = "source" if taking.system == "target" else "target"
+    return has_released(context, side, address, {_name(port) for port in ports if address in port.addresses})
+
+
+def has_released(context: Context, side: str, address: str, own: Collection[str]) -> CheckResult:
+    """`own`: `namespace/name` of the Services that ask for the address while they have the type LoadBalancer."""
+    cluster = CLUSTERS[side]
     if getattr(context.systems.get(side), "has_ended", side not in context.systems):
         return ok(f"{cluster} is off", cluster=side)
-    own = {_name(port) for port in ports if address in port.addresses}
-    services = {f"{service['metadata']['namespace']}/{service['metadata']['name']}": service for service in context.list(side, "Service")}
-    asking = [name for name in sorted(own) if value_at(services.get(name), "spec.type") == "LoadBalancer"]
+    asking = [name_of(found) for found in context.list(side, "Service") if name_of(found) in own and value_at(found, "spec.type") == "LoadBalancer"]
     if holders := list(dict.fromkeys([*pools.holders_of(context, side, address), *asking])):
         waiting = not_yet(f"{listed(holders)} still has {address} on {cluster}", waits_for=f"{cluster} to release the address", cluster=side)
         return waiting.changed(fix=f"on {cluster}, give {listed(holders)} another address or another type, then repeat the command")
@@ -138,13 +151,6 @@ def address_is_free(context: Context) -> CheckResult:
     if now - context.observations.setdefault(f"{address} free on the {side} since", now) < _WITHDRAWAL:
         return not_yet(f"{cluster} has just released {address}", waits_for=f"the nodes of {cluster} to stop announcing it", cluster=side)
     return ok(f"{cluster} has released {address}", cluster=side)
-
-
-def _by_service(ports: Sequence[OpenPort]) -> dict[tuple[str, str], list[OpenPort]]:
-    grouped: dict[tuple[str, str], list[OpenPort]] = {}
-    for port in ports:
-        grouped.setdefault((port.namespace, port.service), []).append(port)
-    return grouped
 
 
 def _name(port: OpenPort) -> str:

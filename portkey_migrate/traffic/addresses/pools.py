@@ -13,6 +13,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.model import App, Fields, OpenPort, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP
@@ -30,6 +31,10 @@ class LoadBalancer(NamedTuple):
     shares: tuple[str, ...]  # Services with the same value can have the same address
     names_pool: tuple[str, ...] = ()  # asks for any address of a pool
     advertisement_kinds: tuple[str, ...] = ()  # it announces only the pools that such an object selects
+
+
+def annotation_path(name: str) -> str:
+    return f"metadata.annotations.{escape_key(name)}"
 
 
 def _of_metallb(name: str) -> tuple[str, ...]:
@@ -52,6 +57,8 @@ CILIUM = LoadBalancer(
 )
 LOAD_BALANCERS = (METALLB, CILIUM)
 REQUESTED_ADDRESS = "spec.loadBalancerIP"
+#: The fields with which a Service asks any product for an address.
+REQUESTS = (REQUESTED_ADDRESS, *(annotation_path(name) for product in LOAD_BALANCERS for name in product.requests))
 
 
 class Pool(NamedTuple):
@@ -72,14 +79,20 @@ def pools_of(context: Context, side: str) -> list[Pool]:
     return [Pool(product, pool) for product in products for pool in _objects(context, side, product.pool_kind) or ()]
 
 
+def product_of(context: Context, side: str, address: str = "") -> LoadBalancer | None:
+    """The product of the first pool of a cluster, or of the one that contains an address."""
+    return next((pool.product for pool in pools_of(context, side) if not address or pool.contains(address)), None)
+
+
 def unread_pool_kinds(context: Context, side: str) -> list[str]:
     """The kinds of pools that a cluster serves, and that the role of `migrate` may not list."""
     return [product.pool_kind for product in LOAD_BALANCERS if side in context.systems and _objects(context, side, product.pool_kind) is None]
 
 
-def advertisements_of(context: Context, product: LoadBalancer) -> list[tuple[str, Manifest]]:
+def advertisements_of(context: Context) -> list[tuple[str, Manifest]]:
     """Those of Talos, each with its kind."""
-    return [(kind, found) for kind in product.advertisement_kinds for found in _objects(context, "target", kind) or ()]
+    kinds = (product_of(context, "target") or CILIUM).advertisement_kinds
+    return [(kind, found) for kind in kinds for found in _objects(context, "target", kind) or ()]
 
 
 def _objects(context: Context, side: str, kind: str) -> Sequence[Manifest] | None:
@@ -94,14 +107,13 @@ def pool_name(address: str) -> str:
 
 def holders_of(context: Context, side: str, address: str) -> list[str]:
     """`namespace/name` of the Services that have an address."""
-    services = (service for service in context.list(side, "Service") if address in published_addresses(service))
-    return [f"{service['metadata']['namespace']}/{service['metadata']['name']}" for service in services]
+    return [name_of(service) for service in context.list(side, "Service") if address in published_addresses(service)]
 
 
 def node_ports_in_use(context: Context) -> dict[int, str]:
     """The node ports of Talos, each with `namespace/name` of its Service."""
     return {
-        int(number): f"{service['metadata']['namespace']}/{service['metadata']['name']}"
+        int(number): name_of(service)
         for service in context.list("target", "Service")
         for number in (*(port.get("nodePort") for port in value_at(service, "spec.ports") or []), value_at(service, "spec.healthCheckNodePort"))
         if number
@@ -111,10 +123,6 @@ def node_ports_in_use(context: Context) -> dict[int, str]:
 def annotations_named(service: Manifest, names: Sequence[str]) -> dict[str, Any]:
     """Those of these annotations that a Service has, as field paths."""
     return {path: value for path in map(annotation_path, names) if (value := value_at(service, path))}
-
-
-def annotation_path(name: str) -> str:
-    return f"metadata.annotations.{escape_key(name)}"
 
 
 def request_for(address: str, service: Manifest, product: LoadBalancer) -> Fields:
@@ -156,15 +164,15 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
     moving = [key for key in own if can_move(key, own, assignment)]
     if moving and context.has_target and not pools_of(context, "target") and not unread_pool_kinds(context, "target"):
         moving = []
-    return tuple(port for key in keys for port in _ports_of(key, assignment, moves=key in moving))
+    return tuple(port for key in keys for port in ports_of(assignment.objects[key], moves=key in moving))
 
 
-def _ports_of(key: ObjectKey, assignment: Assignment, *, moves: bool) -> Iterator[OpenPort]:
-    service = assignment.objects[key]
+def ports_of(service: Manifest, *, moves: bool) -> Iterator[OpenPort]:
+    namespace, name = name_of(service).split("/")
     addresses, is_local = tuple(published_addresses(service)), value_at(service, "spec.externalTrafficPolicy") == "Local"
     for port in value_at(service, "spec.ports") or []:
         protocol, node_port = port.get("protocol") or TCP, int(port.get("nodePort") or 0)
-        yield OpenPort(key.namespace, key.name, protocol, int(port["port"]), node_port, addresses, moves, is_local)
+        yield OpenPort(namespace, name, protocol, int(port["port"]), node_port, addresses, moves, is_local)
 
 
 def can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment) -> bool:

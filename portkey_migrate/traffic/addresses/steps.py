@@ -6,8 +6,9 @@ See facts/platform-components#one-address-on-two-clusters.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import ClassVar
 
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
 from portkey_migrate.apps.network.route_addresses import published_addresses
@@ -18,10 +19,11 @@ from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, OpenPort, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.addresses import pools
+from portkey_migrate.traffic.addresses.pools import Manifest
+from portkey_migrate.traffic.external_dns import DNS_TARGETS, fixed_target
 
-Manifest = Mapping[str, Any]
 _TYPE, _CLASS, _POLICY, _LOAD_BALANCER = "spec.type", "spec.loadBalancerClass", "spec.externalTrafficPolicy", "LoadBalancer"
 #: The API server accepts these fields only with the type LoadBalancer.
 _OF_LOAD_BALANCERS = (
@@ -30,14 +32,31 @@ _OF_LOAD_BALANCERS = (
     "spec.loadBalancerSourceRanges",
     pools.annotation_path("service.beta.kubernetes.io/load-balancer-source-ranges"),
 )
-IS_FREE = ("address-is-free",)
+#: They decide whom the address admits, and whether the Pods see the address of a client.
+KEPT_WITH_THE_ADDRESS = (*_OF_LOAD_BALANCERS, _POLICY)
+_IS_FREE = ("address-is-free",)
 
 
-def parked(service: Manifest) -> Fields:
+def _parked(service: Manifest, address: str) -> Fields:
     """The fields of a Service that has no address. It keeps its node ports, and gets no new ones."""
     has_node_ports = any(port.get("nodePort") for port in value_at(service, "spec.ports") or [])
     policy = {} if has_node_ports or value_at(service, "spec.externalIPs") else {_POLICY: None}
-    return {_TYPE: "NodePort" if has_node_ports else "ClusterIP", **dict.fromkeys(_OF_LOAD_BALANCERS), **policy}
+    return {_TYPE: "NodePort" if has_node_ports else "ClusterIP", **dict.fromkeys(_OF_LOAD_BALANCERS), **policy, **fixed_target(service, address)}
+
+
+def _unparked(change: Change) -> Fields:
+    """The earlier values of the fields that a change has set or removed. A request for the address stays."""
+    before, after = change.before or {}, change.after or {}
+    return {path: value for path, value in before.items() if path != pools.REQUESTED_ADDRESS and (value, after[path]) != (None, None)}
+
+
+def has_address(service: Ref, address: str, context: Context, *, wanted: bool) -> CheckResult:
+    """Whether the load balancer has given a Service the address, or has taken it away."""
+    cluster = CLUSTERS[service.system]
+    if (address in published_addresses(context.get(service).object)) == wanted:
+        return ok(f"{cluster} has {address}" if wanted else f"{cluster} has released {address}")
+    what = f"Service {service.namespace}/{service.name} on {cluster} {'has not got' if wanted else 'still has'} {address}"
+    return not_yet(what, replace(service, name=""), f"the load balancer of {cluster}")
 
 
 class _OfService(Step):
@@ -49,17 +68,13 @@ class _OfService(Step):
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Service", self.namespace, self.service)
 
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        return [*super().possible_calls(context), ("list", Ref(self.side, "Service", "", ""))]
-
-    def _existing(self, observed: Observation) -> Manifest:
+    def _existing(self, observed: Observation, context: Context) -> Manifest:
         if observed.object is None:
-            raise Blocked(f"Service {self.namespace}/{self.service} is not on {CLUSTERS[self.side]}", why="create it there, as the app has it")
+            raise Blocked(f"{self.ref(context)} is missing", why=f"create it again on {CLUSTERS[self.side]}")
         return observed.object
 
     def _open_ports(self, context: Context) -> list[OpenPort]:
-        ports = context.inventory.open_ports if context.inventory is not None else ()
-        return [port for port in ports if (port.namespace, port.service) == (self.namespace, self.service)]
+        return [port for port in inventory_of(context).open_ports if (port.namespace, port.service) == (self.namespace, self.service)]
 
 
 class KeepNodePorts(_OfService):
@@ -71,20 +86,19 @@ class KeepNodePorts(_OfService):
     parks: bool = False
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        service, own = self._existing(observed), f"{self.namespace}/{self.service}"
+        service, own = self._existing(observed, context), f"{self.namespace}/{self.service}"
         in_use = pools.node_ports_in_use(context)
         free = {(port.protocol, port.port): port.node_port for port in self._open_ports(context) if in_use.get(port.node_port, own) == own}
         ports = [
             {**port, "nodePort": number} if port.get("nodePort") and (number := free.get((port.get("protocol") or TCP, port["port"]))) else port
             for port in value_at(service, "spec.ports") or []
         ]
-        return {"spec.ports": ports, **(parked(service) if self.parks else {})}
+        return {"spec.ports": ports, **(_parked(service, self._open_ports(context)[0].addresses[0]) if self.parks else {})}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """A Service that a move has brought is deleted next, and must not ask for an address again before that."""
         service = context.get(change.ref).object
-        before = {path: value for path, value in (change.before or {}).items() if value is not None}
-        return () if value_at(service, MADE_BY_FIELD) or value_at(service, TRACKED_BY) else (Change(change.ref, change.after, before),)
+        return () if value_at(service, MADE_BY_FIELD) or value_at(service, TRACKED_BY) else (Change(change.ref, change.after, _unparked(change)),)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)
@@ -95,15 +109,20 @@ class KeepNodePorts(_OfService):
         return result
 
 
-class _OfAddress(_OfService):
+class AddressStep(Step):
     address: str
 
+    def _address(self, context: Context) -> str:
+        return self.address
+
+    def _takers(self, context: Context) -> list[str]:
+        """`namespace/name` of the Services that get the address on Talos."""
+        return [f"{namespace}/{name}" for namespace, name, address in _moving(inventory_of(context)) if address == self.address]
+
+
+class _OfAddress(AddressStep, _OfService):
     def verify(self, change: Change, context: Context) -> CheckResult:
-        cluster, wanted = CLUSTERS[self.side], (change.after or {}).get(_TYPE) == _LOAD_BALANCER
-        if (self.address in published_addresses(context.get(change.ref).object)) == wanted:
-            return ok(f"{cluster} has {self.address}" if wanted else f"{cluster} has released {self.address}")
-        what = f"Service {self.namespace}/{self.service} on {cluster} {'has not got' if wanted else 'still has'} {self.address}"
-        return not_yet(what, Ref(self.side, "Service", self.namespace, ""), f"the load balancer of {cluster}")
+        return has_address(change.ref, self._address(context), context, wanted=(change.after or {}).get(_TYPE) == _LOAD_BALANCER)
 
 
 class ReleaseServiceAddress(_OfAddress):
@@ -113,12 +132,11 @@ class ReleaseServiceAddress(_OfAddress):
     side: ClassVar[Side] = "source"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        service = self._existing(observed)
-        return {**parked(service), **pools.request_for(self.address, service, _product_on_source(self.address, context) or pools.METALLB)}
+        service, address = self._existing(observed, context), self._address(context)
+        return {**_parked(service, address), **pools.request_for(address, service, pools.product_of(context, "source", address) or pools.METALLB)}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        before = {path: value for path, value in (change.before or {}).items() if path != pools.REQUESTED_ADDRESS and value is not None}
-        return (Change(change.ref, {_TYPE: (change.after or {})[_TYPE]}, before),)
+        return (Change(change.ref, {_TYPE: (change.after or {})[_TYPE]}, _unparked(change)),)
 
 
 class TakeServiceAddress(_OfAddress):
@@ -129,20 +147,20 @@ class TakeServiceAddress(_OfAddress):
 
     @property
     def required_checks(self) -> tuple[str, ...]:
-        return () if self.k3s_has_ended else IS_FREE
+        return () if self.k3s_has_ended else _IS_FREE
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        self._existing(observed)
-        product, sharing = _product_on_target(context), _services_at(self.address, context)
+        self._existing(observed, context)
+        product, sharing = pools.product_of(context, "target"), self._takers(context)
         if self.k3s_has_ended and (product is None or not set(pools.holders_of(context, "target", self.address)) <= set(sharing)):
             return {}
         if product is None:
             raise Blocked(f"Talos has no pool for the address {self.address} any more", check="addresses-can-move")
         original = context.get(Ref("source", "Service", self.namespace, self.service)).object or {}
         release = context.changes.get(ReleaseServiceAddress(self.namespace, self.service, self.address).name)
-        earlier = {path: value_at(original, path) for path in (*_OF_LOAD_BALANCERS, _POLICY)} | dict(release.before or {} if release else {})
-        kept = {path: earlier[path] for path in (*_OF_LOAD_BALANCERS, _POLICY) if earlier[path] is not None}
-        if self.k3s_has_ended or product != _product_on_source(self.address, context):  # the class of a load balancer cannot be changed
+        earlier = {path: value_at(original, path) for path in KEPT_WITH_THE_ADDRESS} | dict(release.before or {} if release else {})
+        kept = {path: value for path, value in earlier.items() if path in DNS_TARGETS or (path in KEPT_WITH_THE_ADDRESS and value is not None)}
+        if self.k3s_has_ended or product != pools.product_of(context, "source", self.address):  # the class of a load balancer cannot be changed
             kept.pop(_CLASS, None)
         shared = {pools.annotation_path(product.shares[0]): self.address} if len(sharing) > 1 else {}
         shared = pools.annotations_named(original, product.shares) or shared
@@ -159,12 +177,11 @@ class TakeServiceAddress(_OfAddress):
         return super().verify(change, context)
 
 
-class _ForAddress(Step):
-    """Creates an object of the load balancer of Talos, if that needs one."""
+class ForAddress(AddressStep):
+    """Creates an object on Talos, if its load balancer needs that for the address."""
 
     name_format = "{kind}:target/{address}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "list", "create", "delete")
-    address: str
 
     def _spec(self, context: Context) -> Manifest | None:
         """The spec of the object, or None if the load balancer needs none. Each subclass gives its own."""
@@ -191,73 +208,54 @@ class _ForAddress(Step):
         return ok("Talos does not need it") if change.is_noop else super().verify(change, context)
 
 
-class ServiceAddressPool(_ForAddress):
+class ServiceAddressPool(ForAddress):
     """Allows the load balancer of Talos to give the address to the Services of the app, and to no other Service that does not ask for it."""
 
     kind = "service-address-pool"
 
     def ref(self, context: Context) -> Ref:
         model = next(iter(pools.pools_of(context, "target")), pools.Pool(pools.CILIUM, {}))
-        return Ref("target", model.product.pool_kind, value_at(model.manifest, "metadata.namespace") or "", pools.pool_name(self.address))
+        return Ref("target", model.product.pool_kind, value_at(model.manifest, "metadata.namespace") or "", pools.pool_name(self._address(context)))
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         unread = [(verb, Ref("target", kind, "", "")) for kind in pools.unread_pool_kinds(context, "target") for verb in self.verbs]
-        return super().possible_calls(context) if _product_on_target(context) else unread
+        return super().possible_calls(context) if pools.product_of(context, "target") else unread
 
     def _spec(self, context: Context) -> Manifest | None:
-        product = _product_on_target(context)
-        if product is None or any(pool.contains(self.address) for pool in pools.pools_of(context, "target")):  # pools must not overlap
+        product, address = pools.product_of(context, "target"), self._address(context)
+        if product is None or pools.product_of(context, "target", address):  # pools must not overlap
             return None
         if product == pools.METALLB:
-            return {"addresses": [f"{self.address}/32"], "autoAssign": False}
-        namespaces, names = zip(*(service.split("/") for service in _services_at(self.address, context)), strict=True)
+            return {"addresses": [f"{address}/32"], "autoAssign": False}
+        namespaces, names = zip(*(service.split("/") for service in self._takers(context)), strict=True)
         terms = [
             {"key": f"io.kubernetes.service.{key}", "operator": "In", "values": sorted(set(values))}
             for key, values in (("namespace", namespaces), ("name", names))
         ]
-        return {"blocks": [{"start": self.address, "stop": self.address}], "serviceSelector": {"matchExpressions": terms}}
+        return {"blocks": [{"start": address, "stop": address}], "serviceSelector": {"matchExpressions": terms}}
 
 
-class AdvertiseAddress(_ForAddress):
+class AdvertiseAddress(ForAddress):
     """Lets MetalLB announce that pool in the way in which it announces another one, unless it announces all of them."""
 
     kind = "advertise-address"
     _CHOOSES: ClassVar[tuple[str, ...]] = ("ipAddressPools", "ipAddressPoolSelectors", "serviceSelectors")
 
     def ref(self, context: Context) -> Ref:
-        pool = ServiceAddressPool(self.address).ref(context)
-        return next((Ref("target", kind, pool.namespace, pool.name) for kind, _ in _advertisements(context)), pool)
+        pool = ServiceAddressPool(self._address(context)).ref(context)
+        return next((Ref("target", kind, pool.namespace, pool.name) for kind, _ in pools.advertisements_of(context)), pool)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        if _advertisements(context):
+        if pools.advertisements_of(context):
             return super().possible_calls(context)
-        kinds = pools.METALLB.advertisement_kinds if _product_on_target(context) == pools.METALLB else ()
+        kinds = pools.METALLB.advertisement_kinds if pools.product_of(context, "target") == pools.METALLB else ()
         return [(verb, Ref("target", kind, "", "")) for kind in kinds for verb in self.verbs]
 
     def _spec(self, context: Context) -> Manifest | None:
-        specs = [advertisement.get("spec") or {} for _, advertisement in _advertisements(context)]
+        specs = [advertisement.get("spec") or {} for _, advertisement in pools.advertisements_of(context)]
         if not specs or any(not any(map(spec.get, self._CHOOSES)) for spec in specs):
             return None
-        return {**{key: value for key, value in specs[0].items() if key not in self._CHOOSES}, "ipAddressPools": [pools.pool_name(self.address)]}
-
-
-def _services_at(address: str, context: Context) -> list[str]:
-    """`namespace/name` of the Services of the app that share an address."""
-    ports = context.inventory.open_ports if context.inventory is not None else ()
-    return list(dict.fromkeys(f"{port.namespace}/{port.service}" for port in ports if address in port.addresses))
-
-
-def _product_on_source(address: str, context: Context) -> pools.LoadBalancer | None:
-    return next((pool.product for pool in pools.pools_of(context, "source") if pool.contains(address)), None)
-
-
-def _product_on_target(context: Context) -> pools.LoadBalancer | None:
-    return next((pool.product for pool in pools.pools_of(context, "target")), None)
-
-
-def _advertisements(context: Context) -> list[tuple[str, Manifest]]:
-    product = _product_on_target(context)
-    return pools.advertisements_of(context, product) if product is not None else []
+        return {**{key: value for key, value in specs[0].items() if key not in self._CHOOSES}, "ipAddressPools": [self.ref(context).name]}
 
 
 # ---- parts of recipes ----
@@ -268,18 +266,15 @@ def prepare(inventory: AppInventory) -> list[Item]:
     return [*_keep_node_ports(inventory, parks=True), *_allow(inventory)]
 
 
-def remove(inventory: AppInventory) -> list[Item]:
-    return undo(prepare(inventory))
-
-
 def to_target(inventory: AppInventory) -> list[Item]:
     """After the switchover, because clients of the address write to the app on Talos at once."""
-    return [*_release(inventory), *_take(inventory)]
+    return [step(*service) for step in (ReleaseServiceAddress, TakeServiceAddress) for service in _moving(inventory)]
 
 
 def to_source(inventory: AppInventory) -> list[Item]:
     """When the app runs on K3s again."""
-    return [*undo(_take(inventory)), *undo(_release(inventory), required_checks=IS_FREE)]
+    takes, releases = ([step(*service) for service in _moving(inventory)] for step in (TakeServiceAddress, ReleaseServiceAddress))
+    return [*undo(takes), *undo(releases, required_checks=_IS_FREE)]
 
 
 def without_source(inventory: AppInventory) -> list[Item]:
@@ -298,14 +293,6 @@ def _keep_node_ports(inventory: AppInventory, *, parks: bool) -> list[Item]:
 def _allow(inventory: AppInventory) -> list[Item]:
     addresses = dict.fromkeys(address for _, _, address in _moving(inventory))
     return [step(address) for address in addresses for step in (ServiceAddressPool, AdvertiseAddress)]
-
-
-def _release(inventory: AppInventory) -> list[Item]:
-    return [ReleaseServiceAddress(*service) for service in _moving(inventory)]
-
-
-def _take(inventory: AppInventory) -> list[Item]:
-    return [TakeServiceAddress(*service) for service in _moving(inventory)]
 
 
 def _moving(inventory: AppInventory) -> list[tuple[str, str, str]]:

@@ -233,7 +233,7 @@ def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckRes
         result = not_yet(error.what, waits_for="Talos to answer").changed(values={RETRY_AFTER: _PAUSE})
     if result.passes:
         return result if result.verdict == "warn" else on_k3s
-    changes = [f"change in DNS {name.change_to('source')}" for name in names.values()]
+    changes = dict.fromkeys(name.remedy("source") for name in names.values())
     return result.changed(fix="\n".join(map(visible, ["K3s serves the app, but its users are led to Talos", *changes, "then run the command again"])))
 
 

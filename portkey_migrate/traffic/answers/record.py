@@ -119,7 +119,7 @@ def _of_another_answer(place: Place, side: str, before: Answer, now: Answer) -> 
         return Severity.EXPOSED, f"{CLUSTERS[side]} admits a client that was kept out: {middlewares}"
     if now.status == HTTPStatus.FORBIDDEN:
         policy = f"set `externalTrafficPolicy: Local` in the Service of the ingress controller of {CLUSTERS[side]}"
-        return Severity.DOWN, f"an allow list may see a node instead of the client: {policy}"
+        return Severity.DOWN, f"an allow list may see a node instead of the client: {policy}. Cilium's L2 then needs its Pod on each node"
     is_of_the_route = now.redirect or now.refuses or before.redirect or before.refuses
     return Severity.CHANGED, middlewares if is_of_the_route else _look_at_pods(place, side)
 

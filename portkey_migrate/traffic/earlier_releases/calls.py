@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, lineage_of
@@ -134,7 +136,7 @@ class LeadCalls(_CallStep):
         place = OTHER_SIDE[self.side], self.namespace, self.service
         address, numbers = _address(context, *place), dict[int, int]()
         if not address:
-            address, numbers = _node_address(context, OTHER_SIDE[self.side]), _node_ports(context, *place)
+            address, numbers = next(iter(_node_addresses(context, OTHER_SIDE[self.side], only_ready=True)), ""), _node_ports(context, *place)
             if not address or not numbers:
                 raise Blocked(f"Service {self.namespace}/{calls_name(self.service)} on the {OTHER_SIDE[self.side]} has no address")
         ports = [
@@ -216,8 +218,7 @@ class MakeCalledService(_CallStep):
 
 
 def _address(context: Context, side: str, namespace: str, service: str) -> str:
-    found = context.get(Ref(side, "Service", namespace, calls_name(service))).object
-    return next((str(one["ip"]) for one in value_at(found, "status.loadBalancer.ingress") or [] if one.get("ip")), "")
+    return next(iter(published_addresses(context.get(Ref(side, "Service", namespace, calls_name(service))).object)), "")
 
 
 def _node_ports(context: Context, side: str, namespace: str, service: str) -> dict[int, int]:
@@ -226,16 +227,8 @@ def _node_ports(context: Context, side: str, namespace: str, service: str) -> di
     return {int(port["port"]): int(port["nodePort"]) for port in value_at(found, "spec.ports") or [] if port.get("nodePort")}
 
 
-def _node_address(context: Context, side: str) -> str:
-    """The address of a node that is ready."""
-    ready = [node for node in context.list(side, "Node") if is_node_ready(node)]
-    addresses = [one for node in ready for one in value_at(node, "status.addresses") or [] if one["type"] == "InternalIP"]
-    return str(addresses[0]["address"]) if addresses else ""
-
-
-def _node_addresses(context: Context, side: str) -> set[str]:
-    nodes = context.list(side, "Node")
-    return {str(one["address"]) for node in nodes for one in value_at(node, "status.addresses") or [] if one["type"] == "InternalIP"}
+def _node_addresses(context: Context, side: str, *, only_ready: bool = False) -> list[str]:
+    return [address for node in context.list(side, "Node") if is_node_ready(node) or not only_ready for address in addresses_of(node)]
 
 
 def prepare_called_services(inventory: AppInventory) -> list[Step]:

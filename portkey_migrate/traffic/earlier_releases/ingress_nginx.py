@@ -18,8 +18,7 @@ from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, S
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.names import CLOSED, PROBE, PROXY, key_path, key_url, nginx_annotation
-
-EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
+from portkey_migrate.traffic.external_dns import EXCLUDE
 
 
 def own(context: Context, name: str) -> str:
@@ -54,32 +53,35 @@ def tls(hosts: Iterable[Host]) -> dict[str, Any]:
     return {"spec.tls": entries} if entries else {}
 
 
-class ProxyService(Step):
-    """Creates a Service without a selector on the source. It represents the target's ingress."""
+class OnSource(Step):
+    """Creates an object of the app in one of its namespaces."""
 
-    kind = "proxy-service"
-    name_format = "proxy-service:source/{namespace}"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    name_format = "{kind}:source/{namespace}"
+    verbs = ("get", "create", "delete")
+    object_kind: ClassVar[str]
+    object_name: ClassVar[str] = PROXY
     namespace: str
 
     def ref(self, context: Context) -> Ref:
-        return Ref("source", "Service", self.namespace, own(context, PROXY))
+        return Ref("source", self.object_kind, self.namespace, own(context, self.object_name))
+
+
+class ProxyService(OnSource):
+    """Creates a Service without a selector on the source. It represents the target's ingress."""
+
+    kind = "proxy-service"
+    object_kind = "Service"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         ports = [{"name": f"ingress-{port}", "port": port, "protocol": "TCP", "targetPort": port} for port in _ports(context, self.namespace)]
         return {"spec.ports": ports, MADE_BY_FIELD: context.key}
 
 
-class ProxyEndpoints(Step):
+class ProxyEndpoints(OnSource):
     """Gives that Service the address of the target's ingress."""
 
     kind = "proxy-endpoints"
-    name_format = "proxy-endpoints:source/{namespace}"
-    verbs = ("get", "create", "delete")
-    namespace: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "EndpointSlice", self.namespace, own(context, PROXY))
+    object_kind = "EndpointSlice"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         inventory = inventory_of(context)
@@ -94,16 +96,12 @@ class ProxyEndpoints(Step):
         }
 
 
-class ClosedService(Step):
+class ClosedService(OnSource):
     """Creates a Service without endpoints on the source. An Ingress that uses it answers 503, after which clients retry."""
 
     kind = "closed-service"
-    name_format = "closed-service:source/{namespace}"
-    verbs = ("get", "create", "delete")
-    namespace: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "Service", self.namespace, own(context, CLOSED))
+    object_kind = "Service"
+    object_name = CLOSED
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {
@@ -117,13 +115,14 @@ class ProbeIngress(Step):
     """Creates Ingresses that test the path before users need it: a redirect with a unique URL on the target, and a path to it on the source."""
 
     kind = "probe"
-    name_format = "probe:{side}/{namespace}"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    name_format = "{kind}:{side}/{namespace}"
+    verbs = ("get", "create", "delete")
+    object_kind: ClassVar[str] = "Ingress"
     side: Side
     namespace: str
 
     def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Ingress", self.namespace, own(context, PROBE))
+        return Ref(self.side, self.object_kind, self.namespace, own(context, PROBE))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         hosts = inventory_of(context).hosts_in(self.namespace)
@@ -207,13 +206,5 @@ def rule(host: str, path: str, path_type: str, service: str, port: int) -> dict[
 
 def redirected(ingress: Mapping[str, Any], service: str, port: int) -> list[dict[str, Any]]:
     """The Ingress's rules with another backend. They are complete because a merge patch replaces the whole list."""
-    return [
-        {
-            **rule,
-            "http": {
-                **rule["http"],
-                "paths": [{**path, "backend": {"service": {"name": service, "port": {"number": port}}}} for path in rule["http"]["paths"]],
-            },
-        }
-        for rule in ingress.get("spec", {}).get("rules", [])
-    ]
+    backend, rules = {"service": {"name": service, "port": {"number": port}}}, ingress.get("spec", {}).get("rules", [])
+    return [{**rule, "http": {**rule["http"], "paths": [{**path, "backend": backend} for path in rule["http"]["paths"]]}} for rule in rules]

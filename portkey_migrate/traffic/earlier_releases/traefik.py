@@ -10,11 +10,12 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, Side, escape_key
+from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.earlier_releases import probe_checks
-from portkey_migrate.traffic.earlier_releases.ingress_nginx import EXCLUDE, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
+from portkey_migrate.traffic.earlier_releases.ingress_nginx import OnSource, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
 from portkey_migrate.traffic.earlier_releases.names import CLOSED, PROBE, PROXY, key_path, key_url
+from portkey_migrate.traffic.external_dns import EXCLUDE
 
 _ANNOTATION = "traefik.ingress.kubernetes.io/"
 _TRANSPORT = f"metadata.annotations.{escape_key(_ANNOTATION + 'service.serverstransport')}"
@@ -25,16 +26,11 @@ _FIRST = "1000000"
 _HTTPS = 443
 
 
-class ProxyTransport(Step):
+class ProxyTransport(OnSource):
     """Lets the source's Traefik use HTTPS to the target's ingress, whose address is not in its certificate (facts/traefik#https-to-the-backend)."""
 
     kind = "traefik-transport"
-    name_format = "{kind}:source/{namespace}"
-    verbs = ("get", "create", "delete")
-    namespace: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "ServersTransport", self.namespace, own(context, PROXY))
+    object_kind = "ServersTransport"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         name = next(host.name for host in inventory_of(context).hosts_in(self.namespace) if host.public_port == _HTTPS)
@@ -50,17 +46,11 @@ class TraefikProxyService(ProxyService):
         return {**super().desired(observed, context), _TRANSPORT: _global_name(self.namespace, own(context, PROXY))}
 
 
-class ProbeMiddleware(Step):
+class ProbeMiddleware(ProbeIngress):
     """Creates the Middleware of a probe: on the target a redirect to a unique URL, on the source the removal of a part of the path."""
 
     kind = "traefik-probe-middleware"
-    name_format = "{kind}:{side}/{namespace}"
-    verbs = ("get", "create", "delete")
-    side: Side
-    namespace: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Middleware", self.namespace, own(context, PROBE))
+    object_kind = "Middleware"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if self.side == "target":

@@ -8,7 +8,6 @@ import yaml
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd.engine import PauseSync, ResumeSync, StagedSync
-from portkey_migrate.apps.network.route_addresses import moving_address
 from portkey_migrate.apps.platform import seed
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.products import recognize, unusual_names
@@ -20,7 +19,7 @@ from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.data.volumes.checks import rook_namespace
 from portkey_migrate.moves import registry
-from portkey_migrate.traffic.addresses.ingress_address import PauseIngressSync, ReleaseAddress, TakeAddress
+from portkey_migrate.traffic.addresses.ingress_address import PauseIngressSync, ReleaseAddress, TakeAddress, moving_address
 from tests.support.fake_cluster import FakeCluster
 
 
@@ -70,7 +69,7 @@ def context(tmp_path):
         "app/notes",
         "",
         None,
-        {"source": FakeCluster(OBJECTS), "target": FakeCluster(OBJECTS)},
+        {"source": FakeCluster(OBJECTS), "target": FakeCluster([*OBJECTS, manifest("Service", "nginx/controller")])},
         None,
         None,
         migration=NothingBegun(),
@@ -94,7 +93,7 @@ def test_address_moves_between_the_services_of_the_plan(context):
     assert [step.ref(context) for step in (PauseIngressSync(), ReleaseAddress(), TakeAddress())] == [
         Ref("source", "Application", "delivery", "entrance"),
         Ref("source", "Service", "edge", "front"),
-        Ref("target", "Service", "nginx", "controller"),
+        Ref("target", "Service", "nginx", "pm-ingress-address"),
     ]
 
 

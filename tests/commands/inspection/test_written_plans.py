@@ -198,6 +198,12 @@ def test_addresses_for_talos_are_not_those_of_k3s(home_of: HomeOf) -> None:
     assert "decide" in files(full)["talos/load-balancer.yaml"]
 
 
+@pytest.mark.parametrize(("name", "task"), [("rack", "move-ingress-address"), ("attic", "names-lead-to-talos")])
+def test_address_of_the_ingress_moves_if_it_is_from_a_pool(home_of: HomeOf, name: str, task: str) -> None:
+    plan = "".join(text for file, text in files(home_of(name)).items() if file.startswith("phases/"))
+    assert [known for known in ("move-ingress-address", "names-lead-to-talos") if known in plan] == [task]
+
+
 def test_metallb_is_not_installed_beside_other_addresses(home_of: HomeOf) -> None:
     rack = home_of("rack")
     assert rack.target is not None

@@ -1,4 +1,4 @@
-# An app with data and without a route. Two Services share an address from a pool, for TCP and UDP, and a third one has a node port.
+# An app with data and a route. Two Services share an address from a pool, for TCP and UDP, and a third one has a node port.
 apiVersion: v1
 kind: Namespace
 metadata: {name: hub}
@@ -46,7 +46,7 @@ kind: Service
 metadata:
   name: web
   namespace: hub
-  annotations: {metallb.io/allow-shared-ip: hub, metallb.io/loadBalancerIPs: 192.168.1.200}
+  annotations: {metallb.io/allow-shared-ip: hub, metallb.io/loadBalancerIPs: 192.168.1.200, external-dns.alpha.kubernetes.io/hostname: own.home.arpa}
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
@@ -76,3 +76,11 @@ spec:
   externalTrafficPolicy: Local
   selector: {app: hub}
   ports: [{port: 80, targetPort: 8080, nodePort: 30081}]
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: hub, namespace: hub}
+spec:
+  rules:
+  - host: hub.home.arpa
+    http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: admin, port: {number: 80}}}}]}

@@ -65,9 +65,17 @@ def install(cluster, components):
     cluster.kubectl("apply", "--validate=false", "--filename=-", stdin="\n---\n".join(manifests))
 
 
+def addresses_of(service):
+    return [entry["ip"] for entry in service["status"]["loadBalancer"].get("ingress", ())]
+
+
+def balanced_services(cluster):
+    return [service for service in cluster.get("/api/v1/services")["items"] if service["spec"]["type"] == "LoadBalancer"]
+
+
 def assign_load_balancers(cluster):
     """Gives the nodes' addresses to each LoadBalancer Service whose ports are free, as ServiceLB does. kube-proxy carries the traffic."""
-    services = [service for service in cluster.get("/api/v1/services")["items"] if service["spec"]["type"] == "LoadBalancer"]
+    services = balanced_services(cluster)
     addresses = [{"ip": node.machine.address, "ipMode": "VIP"} for node in cluster.nodes if node.runs]
     taken = set()
     for service in sorted(services, key=lambda service: not service["status"]["loadBalancer"]):

@@ -6,10 +6,10 @@ from contextlib import closing, suppress
 from http.client import HTTPException, HTTPSConnection
 from ipaddress import ip_address
 
-from tests.e2e.site.address_pools import addresses_of, balanced_services
 from tests.e2e.site.cluster import NEW_KEY
 from tests.e2e.site.cluster_api import ClusterApi
 from tests.e2e.site.network import ip, run
+from tests.e2e.site.platforms import addresses_of, balanced_services
 from tests.e2e.site.pod_network import PodNetwork
 from tests.e2e.site.waiting import Repeated
 

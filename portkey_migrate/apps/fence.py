@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import ClassVar, NamedTuple
 
 from portkey_migrate.apps import fence_policy
+from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.fence_policy import BINDING, POLICY, SELECTED_NAMESPACES, neighbours
 from portkey_migrate.apps.objects.temporary import LABEL
 from portkey_migrate.core.checks import check
@@ -29,7 +30,6 @@ from portkey_migrate.core.cluster.names import (
     fence_policy_name,
     fence_stamp,
     is_key,
-    is_of_migrate,
     of_app,
 )
 from portkey_migrate.core.errors import Blocked
@@ -324,7 +324,7 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
         for namespace in inventory.namespaces
         if not inventory.has_namespace_fence
         for quota in context.list(side, "ResourceQuota", namespace)
-        if is_of_migrate(name := quota["metadata"]["name"], FENCE) and name != of_app(FENCE, inventory.own_name) and value_at(quota, MADE_BY_FIELD)
+        if has_prefix(name := quota["metadata"]["name"], FENCE) and name != of_app(FENCE, inventory.own_name) and value_at(quota, MADE_BY_FIELD)
     ]
     if quotas:
         what = f"ResourceQuota {listed(quotas)} belongs to the move of another app, and blocks the Pods of this app too"

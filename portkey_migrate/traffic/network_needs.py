@@ -8,7 +8,9 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.network.network_policies import peers
 from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
@@ -21,7 +23,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.pools import ipv4_network
-from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
+from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
 _ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2}(?!\d))?(?!\.?\w)")
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
@@ -95,6 +97,15 @@ def _without_tcp(services: Sequence[ObjectKey], assignment: Assignment) -> tuple
 
 def _network(manifest: Mapping[str, Any] | None, path: str) -> IPv4Network | None:
     return ipv4_network(str(value_at(manifest, path)))
+
+
+def _names_pods_or_nodes(policy: str, context: Context) -> bool:
+    """Whether an `ipBlock` of the policy NAMESPACE/NAME has addresses of either cluster."""
+    nodes = [node for side in context.sides for node in context.list(side, "Node")]
+    own = [_network(node, "spec.podCIDR") for node in nodes] + [ipv4_network(address_of(node)) for node in nodes]
+    blocks = (peer["ipBlock"] for peer in peers(find(Ref("source", "NetworkPolicy", *policy.split("/")), context) or {}) if "ipBlock" in peer)
+    ranges = ([*filter(None, map(ipv4_network, (block["cidr"], *(block.get("except") or ()))))] for block in blocks)
+    return any(part and part.overlaps(whole) and not any(map(part.subnet_of, excepted)) for whole, *excepted in filter(None, ranges) for part in own)
 
 
 # ---- checks ----
@@ -181,6 +192,9 @@ def target_enforces_policies(context: Context) -> CheckResult:
         return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
     images = [str(container.get("image")) for found in daemon_sets for container in containers_of(pod_spec("DaemonSet", found))]
     if enforcer := next((word for word in _ENFORCERS if any(word in image for image in images)), ""):
+        if enforcer == "cilium" and (blocks := [name for name in policies if _names_pods_or_nodes(name, context)]):
+            fix = "if it has to admit Pods, such as DNS, add selectors. For nodes and the API server, give Cilium `policyCIDRMatchMode: nodes`"
+            return warn(f"an ipBlock of {listed(blocks)} covers Pods or nodes, which Cilium does not match by their addresses", fix, cluster="target")
         return ok(f"{enforcer} runs on Talos", value=0, threshold=0, cluster="target")
     fix = "install Cilium or Calico. From Talos 1.13, Flannel enforces policies with `kubeNetworkPoliciesEnabled`"
     what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(policies)} would keep nobody out"

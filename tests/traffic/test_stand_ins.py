@@ -19,7 +19,7 @@ from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.earlier_releases.calls import called_by_earlier_moves
-from portkey_migrate.traffic.refresh.discovery import changed_policies
+from portkey_migrate.traffic.refresh.discovery import changed_policies, of_begun_app
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget
 from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
 from portkey_migrate.traffic.relays.policies import MakeToPolicy, admit_copies, guard_standby
@@ -128,6 +128,25 @@ def test_policy_of_a_stand_in_needs_a_program_that_enforces_it(home):
     home.source.put(policy())
     result = check_by_id("target-enforces-policies").run(context_of(home))
     assert (result.verdict, "shop/guard would keep nobody out" in result.message) == ("warn", True)
+
+
+@pytest.mark.parametrize(
+    ("enforcer", "block", "verdict"),
+    [
+        ("cilium", {"cidr": "0.0.0.0/0"}, "warn"),
+        ("cilium", {"cidr": "10.42.0.0/16"}, "warn"),
+        ("cilium", {"cidr": "198.51.100.7/32"}, "warn"),
+        ("cilium", {"cidr": "10.32.0.0/11", "except": ["10.42.0.0/16"]}, "ok"),
+        ("cilium", {"cidr": "2001:db8::/32"}, "ok"),
+        ("calico", {"cidr": "0.0.0.0/0"}, "ok"),
+    ],
+)
+def test_ip_block_that_cilium_would_not_match_is_named(home, enforcer, block, verdict):
+    node = next(found for (kind, *_), found in home.target.objects.items() if kind == "Node")
+    node["spec"], node["status"]["addresses"] = {"podCIDR": "10.42.1.0/24"}, [{"type": "InternalIP", "address": "198.51.100.7"}]
+    home.target.put(workload("DaemonSet", {"containers": [{"name": "agent", "image": enforcer}]}))
+    home.source.put(policy(egress=[{"to": [{"ipBlock": block}]}]))
+    assert check_by_id("target-enforces-policies").run(context_of(home)).verdict == verdict
 
 
 @pytest.mark.parametrize(("admitted", "verdict"), [("blog", "warn"), ("pm-entrance", "ok")])
@@ -408,6 +427,19 @@ def test_pods_of_a_statefulset_that_callers_tell_apart_get_a_relay_each(home, re
     relays = stand_in(home).relays
     assert [(relay.hostname, relay.subdomain, relay.selector.get("statefulset.kubernetes.io/pod-name")) for relay in relays] == expected
     assert len({relay.name for relay in relays}) == len(expected)
+
+
+@pytest.mark.parametrize("replicas", [1, 2, 3])
+def test_moved_statefulset_with_another_number_of_named_pods_is_reported(home, replicas):
+    del home.source.objects["Deployment", "shop", "shop"]
+    home.source.put(workload("StatefulSet", replicas=2, serviceName="shop"), service(clusterIP="None"))
+    home.target.put(workload("StatefulSet", replicas=replicas, serviceName="shop"))
+    inventory = replace(home.inventory, members=(Member("StatefulSet", "shop", 2, "shop"),), relays=stand_in(home).relays)
+    for cluster in (home.source, home.target):
+        cluster.put(make_object("Service", "pm-entrance", "pm-entrance", spec={"ports": [{"nodePort": 30475}]}))
+    home.target.objects["Node", "", "metal2"]["status"]["addresses"] = [{"type": "InternalIP", "address": "198.51.100.7"}]
+    found = [outdated.text for outdated in of_begun_app(inventory, "target", {}, context_of(home))]
+    assert sum(f"has {replicas} replicas on Talos, and relays for 2" in text for text in found) == (replicas != 2)
 
 
 def apart(**term):

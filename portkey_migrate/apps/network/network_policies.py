@@ -45,14 +45,17 @@ def restricts_callers(policies: Iterable[Manifest], labels: Mapping[str, str]) -
 
 def pod_keys(policy: Manifest) -> set[str]:
     """The keys of the Pod labels that a policy looks at."""
-    return {*selector_keys(value_at(policy, "spec.podSelector")), *(key for peer in _peers(policy) for key in selector_keys(peer.get("podSelector")))}
+    return {
+        *selector_keys(value_at(policy, "spec.podSelector")),
+        *(key for peer in peers(policy) for key in selector_keys(peer.get("podSelector"))),
+    }
 
 
 def namespace_keys(policy: Manifest) -> set[str]:
     """The keys of the namespace labels that a policy looks at."""
-    return {key for peer in _peers(policy) for key in selector_keys(peer.get("namespaceSelector"))}
+    return {key for peer in peers(policy) for key in selector_keys(peer.get("namespaceSelector"))}
 
 
-def _peers(policy: Manifest) -> Iterator[Manifest]:
+def peers(policy: Manifest) -> Iterator[Manifest]:
     for rules, side in (("spec.ingress", "from"), ("spec.egress", "to")):
         yield from (peer for rule in value_at(policy, rules) or () for peer in (rule or {}).get(side) or ())

@@ -16,7 +16,7 @@ from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
-from portkey_migrate.core.recipes import Method
+from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 
 #: Secrets that belong to one cluster.
@@ -188,17 +188,13 @@ def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:
     return {"done": [*map(MakeNamespace, namespaces), *seed(copies)]}
 
 
-def undo_seeding(task: Task, copies: CopiedObjects | None) -> Recipe:
-    """The copies stay: the components that use them would generate new passwords and request new certificates."""
-    return {"todo": []}
-
-
 _WORDS = {
     "moves": "copies Secrets to Talos",
     "back": "the copies stay",
     "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
 }
-SEED_TASKS = tuple(Method(name, seed_items, undo_seeding, 0.0, (), _WORDS, kind="task") for name in METHODS)
+#: The copies stay: the components that use them would generate new passwords and request new certificates.
+SEED_TASKS = tuple(Method(name, seed_items, nothing_to_undo, 0.0, (), _WORDS, kind="task") for name in METHODS)
 
 
 # ---- tasks with `copies` ----
@@ -211,4 +207,5 @@ def _copy_settings(task: Task, inventory: None) -> Recipe:
     return {"done": [*map(MakeNamespace, namespaces), *copies, *([AddCustomDns()] if CUSTOM_DNS in keys else [])]}
 
 
-SEED_TASKS += (Method(COPY_SETTINGS, _copy_settings, undo_seeding, 0.0, (), {**_WORDS, "moves": "copies the objects in `copies`"}, kind="task"),)
+_WORDS_OF_SETTINGS = {**_WORDS, "moves": "copies the objects in `copies`"}
+SEED_TASKS += (Method(COPY_SETTINGS, _copy_settings, nothing_to_undo, 0.0, (), _WORDS_OF_SETTINGS, kind="task"),)

@@ -62,11 +62,6 @@ def of_app(name: str, own_name: str) -> str:
     return f"{name}-{own_name}" if own_name else name
 
 
-def is_of_migrate(found: str, name: str) -> bool:
-    """Whether `of_app` can have made this name."""
-    return found == name or found.startswith(f"{name}-")
-
-
 def is_copy_pod(pod: Mapping[str, Any]) -> bool:
     """Whether a Pod belongs to the copy of a volume. It waits between the passes, and only writes to a volume that no app uses."""
     metadata = pod["metadata"]

@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import is_of_migrate, is_relay
+from portkey_migrate.core.cluster.names import is_relay
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, Side, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
@@ -193,7 +194,7 @@ def hosts_of(context: Context, side: Side, without: Collection[str] = ()) -> lis
         is_wanted = f"Ingress/{namespace}/{ingress['metadata']['name']}" not in without
         for rule in (value_at(ingress, "spec.rules") or ()) if is_wanted else ():
             services = {str(value_at(path, "backend.service.name")) for path in value_at(rule, "http.paths") or ()}
-            services = {service for service in services if not is_of_migrate(service, PROXY)}
+            services = {service for service in services if not has_prefix(service, PROXY)}
             if any(_has_endpoints(context, side, namespace, name) for name in services):
                 served.add(str(rule.get("host") or ingress["metadata"]["name"]))
     return sorted(served)

@@ -64,15 +64,18 @@ def of_begun_app(inventory: AppInventory, serves: Side, states: States, context:
             yield Outdated(f"{ref} was deleted. Roll its app back `--to planned`, and move it again")
         yield from _of_service(MakeToService(OTHER_SIDE[side], far), ("spec.ports",), context)
         yield from of_pods(MakeRelaySecret(side, near), MakeRelay(side, near), context)
-    for relay in inventory.relays:
-        for member, found in selected_members(relay, serves, inventory, context):
-            if relay.selector.keys() & OF_ONE_POD and (pods := value_at(found, REPLICAS)) != member.replicas:
-                what = f"{member.name} has {pods} replicas on {CLUSTERS[serves]}, and relays for {member.replicas}"
-                yield Outdated(f"{what}. Scale it back, or roll back `--to planned` and move it again")
-        for service in (service for service in context.list(serves, "Service", relay.namespace) if service_selects(service, relay.labels)):
-            other = find(ref := Ref(OTHER_SIDE[serves], "Service", relay.namespace, service["metadata"]["name"]), context)
-            if RELAY_LABEL not in labels_of(service) and caller_ports(other) != caller_ports(service):
-                yield Outdated(f"{ref} lacks the ports that it has on {CLUSTERS[serves]}. Change it if callers need them", is_wrong=False)
+    yield from dict.fromkeys(found for relay in inventory.relays for found in _left_to_the_owner(relay, serves, inventory, context))
+
+
+def _left_to_the_owner(relay: Relay, serves: Side, inventory: AppInventory, context: Context) -> Iterator[Outdated]:
+    for member, found in selected_members(relay, serves, inventory, context):
+        if (relay.hostname or relay.selector.keys() & OF_ONE_POD) and (pods := value_at(found, REPLICAS)) != member.replicas:
+            what = f"{member.name} has {pods} replicas on {CLUSTERS[serves]}, and relays for {member.replicas}"
+            yield Outdated(f"{what}. Scale it back, or roll back `--to planned` and move it again")
+    for service in (service for service in context.list(serves, "Service", relay.namespace) if service_selects(service, relay.labels)):
+        other = find(ref := Ref(OTHER_SIDE[serves], "Service", relay.namespace, service["metadata"]["name"]), context)
+        if RELAY_LABEL not in labels_of(service) and caller_ports(other) != caller_ports(service):
+            yield Outdated(f"{ref} lacks the ports that it has on {CLUSTERS[serves]}. Change it if callers need them", is_wrong=False)
 
 
 def changed_policies(relays: Sequence[Relay], near: str, states: States, context: Context) -> Iterator[Outdated]:

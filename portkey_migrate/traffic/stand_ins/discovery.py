@@ -20,7 +20,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import App, AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.relays import AppStandIn, Relay
+from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.relays.discovery import read_relays
 from portkey_migrate.traffic.relays.policies import admit_relay
@@ -78,19 +78,15 @@ def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStand
         relays = read_relays(read_workloads(app, assignment), assignment)
     except Blocked:
         return AppStandIn(app.name, problem="`migrate` cannot move it")
-    policies = {key for relay in relays for key in _policies_of(relay, assignment)}
+    # Whoever owns them: without one, the relay would admit callers that K3s refuses.
+    guards = [(key, relay) for relay in relays for key in assignment.index.of_kind("NetworkPolicy") if key.namespace == relay.namespace]
+    policies = {key for key, relay in guards if applies_to(assignment.objects[key], relay.labels)}
     keys = sorted({*(key for key in keys if key.kind != "NetworkPolicy"), *policies}, key=lambda key: (COPIED_KINDS.index(key.kind), key))
     objects = tuple(key.ref("target") for key in keys)
     replica_sets = [Ref("target", "ReplicaSet", relay.namespace, relay_name(relay.name)) for relay in relays]
     is_complete = all(find(ref, context) is not None for ref in (*objects, *replica_sets))
     problem = "" if is_complete else next(_problems(objects, [*assigned.owned, *assigned.shared], assignment, context), "")
     return AppStandIn(app.name, objects, relays, is_complete, problem=problem)
-
-
-def _policies_of(relay: Relay, assignment: Assignment) -> Iterator[ObjectKey]:
-    """Whoever owns them: without one, the relay would admit callers that K3s refuses."""
-    keys = assignment.index.of_kind("NetworkPolicy") if relay.has_policies else ()
-    return (key for key in keys if key.namespace == relay.namespace and applies_to(assignment.objects[key], relay.labels))
 
 
 def _problems(objects: Sequence[Ref], of_app: Sequence[ObjectKey], assignment: Assignment, context: Context) -> Iterator[str]:

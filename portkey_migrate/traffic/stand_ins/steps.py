@@ -83,7 +83,7 @@ class StandIn(Step):
 
     @property
     def name(self) -> str:
-        return f"stand-in-{self._creating.name}"
+        return f"{self.kind}-{self._creating.name}"
 
     def ref(self, context: Context) -> Ref:
         return self._creating.ref(context)

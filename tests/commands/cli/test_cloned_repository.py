@@ -50,6 +50,7 @@ REFUSED_COMMANDS = [
     ("adopt", "app", "alpha"),
     ("forget", "app", "alpha"),
     ("finish",),
+    ("refresh",),
 ]
 READING_COMMANDS = [("status",), ("pin",), ("report",), ("history",), ("history", "app", "alpha")]
 

@@ -7,6 +7,7 @@ import pytest
 
 from tests.long.moves.owner import K3S, TALOS, Owner, owner_of
 from tests.long.moves.plans import attic_with_a_copy
+from tests.releases import outcomes, replay
 
 pytestmark = pytest.mark.world("fork")
 POLICY, WRONG = "NetworkPolicy", 9
@@ -96,7 +97,8 @@ def test_new_ports_and_a_renumbered_node_reach_the_relays(tmp_path):
         assert blog.seen_by_users()["outage_seconds"] == 0
 
 
-def test_refresh_ends_after_kills_without_a_failed_request(tmp_path):
+@pytest.mark.parametrize("command", ["refresh", "advance task migrate-refresh"])
+def test_refresh_ends_after_kills_without_a_failed_request(tmp_path, command):
     with home(tmp_path) as (blog, _):
         replicas, plan = blog.get(K3S, "ReplicaSet", "pm-relay-blog")["spec"]["replicas"], blog.operator.home / "phases" / "migration.yaml"
         plan.write_text(f"{plan.read_text()}\nconnection-wait: 1m\n")
@@ -105,7 +107,40 @@ def test_refresh_ends_after_kills_without_a_failed_request(tmp_path):
         for last in range(2, 16, 2):
             points = itertools.count(1)
             blog.operator.kill("refresh", "-y", when=lambda points=points, last=last: next(points) == last)
-        blog.expect(0, "refresh -y")
-        assert "are up to date" in blog.expect(0, "refresh")  # without a question
+        assert "advance task migrate-refresh" in blog.expect(0, "status")
+        blog.expect(0, f"{command} -y")
+        assert "✔" not in blog.expect(0, "refresh -y")
         assert (blog.seen_by_users()["outage_seconds"], blog.get(K3S, "ReplicaSet", "pm-relay-blog")["spec"]["replicas"]) == (0, replicas)
         blog.expect(0, "rollback app blog --to planned -y --confirm attic")
+
+
+def test_app_is_not_stopped_while_a_replaced_policy_shuts_the_entrance_out(tmp_path):
+    with home(tmp_path, is_guarded=True) as (_, feeds):
+        feeds.expect(0, "advance app feeds -y")
+        feeds.delete(TALOS, POLICY, "callers")
+        add_policy(feeds, TALOS)
+        feeds.operator.wait(10)
+        assert "replaced the policies of NetworkPolicy feeds/pm-to-feeds@target" in feeds.expect(3, "advance app feeds -y --confirm attic")
+        refresh(feeds, "policies of the relays in feeds")
+        feeds.expect(0, "advance app feeds -y --confirm attic")
+
+
+def test_stand_in_follows_a_renamed_workload(tmp_path):
+    with home(tmp_path) as (blog, feeds):
+        feeds.create(K3S, "Deployment", "reader", spec=feeds.get(K3S, "Deployment", "feeds")["spec"])
+        feeds.delete(K3S, "Deployment", "feeds")
+        refresh(feeds, "stands for no workload")
+        assert [bool(feeds.get(TALOS, "ReplicaSet", f"pm-relay-{name}")) for name in ("feeds", "reader")] == [False, True]
+        blog.expect(0, "rollback app blog --to planned -y --confirm attic")
+        assert (feeds.get(TALOS, "ReplicaSet", "pm-relay-reader"), feeds.get(K3S, "Service", "pm-to-reader")) == (None, None)
+
+
+@pytest.mark.parametrize("name", ["92156944/calls/caller-moved", "92156944/copy/committed"])
+def test_relays_of_a_release_are_refreshed_and_rolled_back(name, tmp_path, monkeypatch):
+    point = next(point for point in replay.points() if str(point) == name)
+    with replay.operator_at(point, tmp_path, monkeypatch) as operator:
+        owner = Owner(operator, "")
+        assert "pm-entrance@target has other settings" in owner.expect(0, "guard")
+        owner.expect(0, "refresh -y")
+        assert "✔" not in owner.expect(0, "refresh -y")
+        outcomes.roll_back_to_the_beginning(operator, point)

@@ -259,7 +259,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
     kinds = {row.item["step"]["kind"] for row in engine_run.journal.rows(forward.id)}
     assert kinds == {
         "namespace", "fence", "secret", "retain", "volume", "claim", "scale", "relay-priority",
-        "entrance-namespace", "entrance-authority", "entrance-secret", "entrance-service", "entrance-deployment",
+        "entrance-namespace", "entrance-authority", "entrance-secret", "entrance-service", "entrance-detour", "entrance-deployment",
         "to-service", "relay-secret", "relay", "close-to", "activate-relay", "stand-by-relay",
     }  # fmt: skip
 
@@ -288,7 +288,8 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
     engine_run.journal.end_transition(backward.id, state="planned", outcome="done")
 
     kept = [item.name for item in items if item.name not in undone_steps]
-    assert kept == [f"scale-to-0:target/{APP.name}"]  # the exception in the recipe: its Deployment is deleted with the staged sync
+    # The exceptions in the recipe: a detour is deleted with its namespace, and the Deployment with the staged sync.
+    assert sorted(kept) == ["entrance-detour:source", "entrance-detour:target", f"scale-to-0:target/{APP.name}"]
     assert_nothing_is_left(engine_run, before_move)
     assert_each_write_is_logged_once(engine_run, sides, [forward, backward])
     tally.steps_made, tally.steps_undone = len(items), len(undone_steps)

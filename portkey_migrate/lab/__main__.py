@@ -12,21 +12,18 @@ from portkey_migrate.lab.connection.server import Server, StuckError
 from portkey_migrate.lab.worlds import catalog as worlds
 
 
-def main(argv: list[str] | None = None) -> int:
+def main() -> int:
     parser = argparse.ArgumentParser(prog="portkey_migrate.lab")
     parser.add_argument("--socket", required=True, help="socket for `migrate`; kubeconfig and settings are written beside it")
     parser.add_argument("--control", required=True, help="socket for control requests: time, verdict, quit")
     parser.add_argument("--state", required=True, type=Path, help="folder of the journal")
     parser.add_argument("--world", default="portkey")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument(
-        "--by-hand", action="store_true", help="let the operator answer questions, serve kubectl, and tolerate a `migrate` that hangs"
-    )
-    options = parser.parse_args(argv)
+    options = parser.parse_args()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for `migrate`
     world = worlds.make(options.world, options.seed)
     options.state.mkdir(mode=0o700, parents=True, exist_ok=True)
-    server = Server(world, options.socket, options.state, by_hand=options.by_hand)
+    server = Server(world, options.socket, options.state, by_hand=True)  # the operator answers questions, uses kubectl, and may let `migrate` hang
     kubeconfig.write(world, Path(options.socket).parent, server.https)
     server.control(options.control)
     try:

@@ -6,7 +6,7 @@ import pickle
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from portkey_migrate.lab.world import Simulation
 
@@ -31,16 +31,10 @@ def load(copy: Path) -> Simulation:
     return world
 
 
-def unpack_state(copy: Path, into: Path) -> None:
-    """Copies the journal's folder of a copy to `into`."""
-    if (copy / _STATE).exists():
-        shutil.copytree(copy / _STATE, into, dirs_exist_ok=True)
-
-
-def unpack_operator(copy: Path, into: Path) -> None:
-    """Copies the operator's folder of a copy to `into`."""
-    if (copy / _OPERATOR).exists():
-        shutil.copytree(copy / _OPERATOR, into, dirs_exist_ok=True)
+def unpack(copy: Path, part: Literal["state", "operator"], into: Path) -> None:
+    """Copies the journal's or the operator's folder of a copy to `into`."""
+    if (copy / part).exists():
+        shutil.copytree(copy / part, into, dirs_exist_ok=True)
 
 
 # ---- crash points ----

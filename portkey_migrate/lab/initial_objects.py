@@ -65,6 +65,10 @@ def create_missing(world: Simulation, cluster: str, obj: Object, by: Writer = IN
         make(world, cluster, obj, by)
 
 
+def workload_spec(labels: Facts, pod: Object, **more: object) -> Object:
+    return {**more, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+
+
 def create_storage(world: Simulation, cluster: str, cluster_facts: Facts) -> None:
     """The StorageClass and the driver's two Secrets in rook-ceph. Both clusters use one Ceph, one pool and one clusterID.
 

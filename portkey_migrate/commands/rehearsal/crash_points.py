@@ -197,16 +197,14 @@ def repeat_from_copy(recorded_run: RecordedRun, point: Point, home: Path, scratc
         result = rehearsal.run_command(*argv) if unfinished else None
         if result is not None and result.code != 0:
             return f"`migrate {' '.join(argv)}` exited with {result.code}: {result.error.get('what') or result.err[-400:]}"
-        journal, expected_journal = read.comparable_text(state), read.comparable_text(recorded_run.ends[transition] / "state")
+        of_journal = journal_difference(state, recorded_run.ends[transition])
         lab.ask("advance", seconds=run.SETTLE_SECONDS)
         verdict = lab.ask("verdict", request={"apps": run.apps_to_judge(rehearsal)})
         tally.double_effects += verdict["double_effects"]
         in_outage = recorded_run.reached_states[transition] not in STABLE_STATES
         reasons = data_errors(verdict) if in_outage else verdict["reasons"]
-        if reasons:
-            return "; ".join(reasons)
-        if journal != expected_journal:
-            return f"the journal differs: {first_difference(journal, expected_journal)}"
+        if reasons or of_journal:
+            return "; ".join(reasons) or of_journal
         if transition not in references:
             references[transition] = settled_copy(recorded_run.ends[transition], scratch / "references" / str(transition))
         return unexpected_differences(lab, references[transition])
@@ -216,9 +214,9 @@ def repeat_from_copy(recorded_run: RecordedRun, point: Point, home: Path, scratc
 def continued(copy: Path, request: RehearsalRequest, home: Path, folder: Path) -> Iterator[RunningRehearsal]:
     """A new lab that starts from a copy, with its journal."""
     state = run.empty_journal_folder(folder / "state")
-    copies.unpack_state(copy, state)
+    copies.unpack(copy, "state", state)
     with processes.lab(lambda: copies.load(copy), folder, state) as lab:
-        copies.unpack_operator(copy, Path(lab.path).with_name("operator"))
+        copies.unpack(copy, "operator", Path(lab.path).with_name("operator"))
         yield RunningRehearsal(request, load_plan(home), home, state, folder, lab)
 
 
@@ -254,9 +252,12 @@ def unexpected_differences(lab: processes.Lab, expected: Path, *, except_field: 
     )
 
 
-def first_difference(one: str, other: str) -> str:
+def journal_difference(state: Path, copy: Path) -> str:
+    one, other = read.comparable_text(state), read.comparable_text(copy / "state")
+    if one == other:
+        return ""
     position = next((n for n, (a, b) in enumerate(zip(one, other, strict=False)) if a != b), min(len(one), len(other)))
-    return f"…{one[max(0, position - 80) : position + 60]}… instead of …{other[max(0, position - 20) : position + 60]}…"
+    return f"the journal differs: …{one[max(0, position - 80) : position + 60]}… instead of …{other[max(0, position - 20) : position + 60]}…"
 
 
 # ---- real kills ----
@@ -281,10 +282,7 @@ def kill_and_repeat(recorded_run: RecordedRun, point: Point, home: Path, scratch
         tally.double_effects += document["crashes"]["double_effects"]
         if document["verdict"] != "clean":
             return "; ".join(document["reasons"]) or str(document["blocked_by"])
-        journal, expected_journal = read.comparable_text(rehearsal.state), read.comparable_text(recorded_run.final / "state")
-        if journal != expected_journal:
-            return f"the journal differs: {first_difference(journal, expected_journal)}"
-        return unexpected_differences(rehearsal.lab, recorded_run.final)
+        return journal_difference(rehearsal.state, recorded_run.final) or unexpected_differences(rehearsal.lab, recorded_run.final)
 
 
 def kill_at_point(request: RehearsalRequest, kill: str, home: Path, scratch: Path, tally: Tally) -> dict[str, Any]:

@@ -38,7 +38,7 @@ def up(*, world: str, seed: int, folder: Path) -> dict[str, str]:
     world_name = str(Path(world).absolute()) if Path(world).suffix else world
     # -P: else Python searches modules in the current directory first, and that may be a cloned repository.
     argv = [sys.executable, "-P", "-m", "portkey_migrate.lab", "--socket", path, "--control", lab_sockets.control_of(path), "--state", str(state)]
-    _started[path] = _spawn([*argv, "--world", world_name, "--seed", str(seed), "--by-hand"], state / "lab.log")
+    _started[path] = _spawn([*argv, "--world", world_name, "--seed", str(seed)], state / "lab.log")
     try:
         _wait_until_ready(path, state / "lab.log")
     except BaseException:

@@ -11,10 +11,6 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def _same_kind(_: object) -> Hashable:
-    return None
-
-
 @dataclass(frozen=True)
 class Sample:
     """Chooses a part of each list of a suite. `seed`: "" keeps the whole list."""
@@ -25,7 +21,7 @@ class Sample:
     def is_complete(self) -> bool:
         return not self.seed
 
-    def choose(self, items: Sequence[T], count: int, name: str, *, kind: Callable[[T], Hashable] = _same_kind) -> list[T]:
+    def choose(self, items: Sequence[T], count: int, name: str, *, kind: Callable[[T], Hashable] = lambda _: None) -> list[T]:
         """`count` items in their order, spread evenly over their kinds. `name` makes the choices for several lists independent."""
         if self.is_complete:
             return list(items)

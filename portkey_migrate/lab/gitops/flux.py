@@ -341,8 +341,8 @@ class HelmReleases(Controller):
             return None
         objects, revisions = self._render(world, release), self._revisions(world, release)
         wanted = release["spec"]["chart"]["spec"]
-        chart = releases.Rendered(wanted["chart"], str(wanted["version"]), objects)
-        is_current = bool(revisions) and releases.content(revisions[-1])["chart"] == chart.content
+        chart = releases.rendered(wanted["chart"], str(wanted["version"]), objects)
+        is_current = bool(revisions) and releases.content(revisions[-1])["chart"] == chart
         if not is_current:
             self._apply(world, objects)
             secret = releases.secret(_name(release), key[0], len(revisions) + 1, "deployed", chart, objects, now)

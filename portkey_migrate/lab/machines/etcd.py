@@ -321,15 +321,10 @@ class ControlPlanes:
                 world.wake(name, world.now)
 
     def holds(self, call: Call) -> bool:
-        """Whether a request cannot be handled now. It is tried again later, fails, or loses its connection."""
+        """Whether a request to a silent cluster cannot be handled now. It is tried again later, fails, or loses its connection."""
         world = self.world
-        if call.cluster not in world.hosts.values():  # its machines are off, and so are their connections
-            call.took_effect_at = world.now
-            world.schedule_disconnect(call)
-            return True
-        if call.cluster not in world.silent_clusters:
-            return False
-        if not self.servers.get(call.cluster, True):
+        # If its machines or its servers are off, so are their connections.
+        if call.cluster not in world.hosts.values() or not self.servers.get(call.cluster, True):
             call.took_effect_at = world.now
             world.schedule_disconnect(call)
             return True

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.initial_objects import make
+from portkey_migrate.lab.initial_objects import create_missing
 from portkey_migrate.lab.machines.machine import ISO, machines_of
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_repository import bootstrap
@@ -57,8 +57,7 @@ def act(world: Simulation, question: str) -> None:
     flux = environment_of(world).facts["clusters"].get("target", {}).get("flux")
     if _FLUX.search(question) and flux:
         for obj in bootstrap(flux["path"]):
-            if world.store.get("target", obj["kind"], obj["metadata"]["namespace"], obj["metadata"]["name"]) is None:
-                make(world, "target", obj)
+            create_missing(world, "target", obj)
     names = _NAMES.search(question)
     side = "target" if names is not None and names[1] == "Talos" else "source"
     if names is not None and side in environment_of(world).ingresses:

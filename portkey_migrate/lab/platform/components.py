@@ -23,7 +23,7 @@ from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
-from portkey_migrate.lab.initial_objects import create_missing, secret_value
+from portkey_migrate.lab.initial_objects import create_missing, secret_value, workload_spec
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
@@ -66,7 +66,7 @@ def nfs_objects(release: Release) -> list[Object]:
     export = {"server": release.value("nfs.server", ""), "path": release.value("nfs.path", "/nfs-storage")}
     container = {"name": name, "image": f"registry.k8s.io/sig-storage/{name}:v4.0.2"}
     pod = {"containers": [container], "volumes": [{"name": f"{name}-root", "nfs": export}]}
-    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    spec = workload_spec(labels, pod, replicas=1)
     fields = {"reclaimPolicy": release.value("storageClass.reclaimPolicy", "Delete"), "volumeBindingMode": "Immediate"}
     return [
         {"kind": "Deployment", "metadata": {"name": release.full_name}, "spec": spec},
@@ -305,7 +305,7 @@ def _workload(world: Simulation, workload: Workload, release: Release) -> Object
     if workload.host:
         host = {"hostNetwork": True, "volumes": [{"name": "host", "hostPath": {"path": "/run"}}], "tolerations": [{"operator": "Exists"}]}
         pod = {"containers": [{"name": name, "image": image, "securityContext": {"privileged": True}}], **host}
-    spec: Object = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    spec = workload_spec(labels, pod)
     if workload.kind == "Deployment":
         spec["replicas"] = 1
     return {"kind": workload.kind, "metadata": {"name": name}, "spec": spec}

@@ -10,7 +10,7 @@ import gzip
 import json
 from collections.abc import Iterable
 from datetime import UTC, datetime
-from typing import Any, NamedTuple, Protocol
+from typing import Any
 
 from portkey_migrate.lab.objects.kinds import KINDS
 
@@ -19,38 +19,20 @@ TYPE = "helm.sh/release.v1"
 _LAB = "lab"  # the chart as this lab understands it
 
 
-class Chart(Protocol):
-    """A chart, as far as a release stores it."""
-
-    @property
-    def name(self) -> str: ...
-    @property
-    def version(self) -> str: ...
-    @property
-    def content(self) -> Object: ...
+def rendered(name: str, version: str, objects: Iterable[Object] = ()) -> Object:
+    """A chart without dependencies that renders these objects, as a release stores it."""
+    return {"name": name, "version": version, "parts": [], "own": list(objects)}
 
 
-class Rendered(NamedTuple):
-    """A chart with the objects that it renders."""
-
-    name: str
-    version: str
-    objects: list[Object]
-
-    @property
-    def content(self) -> Object:
-        return {"name": self.name, "version": self.version, "parts": [], "own": self.objects}
-
-
-def secret(name: str, namespace: str, revision: int, status: str, chart: Chart, objects: Iterable[Object], updated: float) -> Object:
+def secret(name: str, namespace: str, revision: int, status: str, chart: Object, objects: Iterable[Object], updated: float) -> Object:
     """The Secret of one revision of a release."""
-    text = "".join(f"---\n# Source: {chart.name}/templates/{KINDS[one['kind']].singular}.yaml\n{json.dumps(one)}\n" for one in objects)
+    text = "".join(f"---\n# Source: {chart['name']}/templates/{KINDS[one['kind']].singular}.yaml\n{json.dumps(one)}\n" for one in objects)
     time = datetime.fromtimestamp(updated, UTC).isoformat()
     release = {
         "name": name, "namespace": namespace, "version": revision, "config": {}, "manifest": text,
         "info": {"status": status, "first_deployed": time, "last_deployed": time, "description": ""},
-        "chart": {"metadata": {"name": chart.name, "version": chart.version, "apiVersion": "v2"}, "values": {}},
-        _LAB: {"chart": chart.content, "updated": updated},
+        "chart": {"metadata": {"name": chart["name"], "version": chart["version"], "apiVersion": "v2"}, "values": {}},
+        _LAB: {"chart": chart, "updated": updated},
     }  # fmt: skip
     packed = base64.b64encode(gzip.compress(json.dumps(release, sort_keys=True).encode(), mtime=0))
     labels = {"name": name, "owner": "helm", "status": status, "version": str(revision)}

@@ -90,8 +90,7 @@ class Pve(Reads):
         changes, deleted = self._check_update(vm, parameters)
         before = vm.digest
         try:
-            vms.update(vm, self.hosts[vm.node].storages, changes, deleted, self._new_mac(), force=parameters.get("force") == "1")
-            usb_devices(self.world).wake_pods()
+            self.finish_update(vm, changes, deleted, parameters.get("force") == "1")
         finally:
             self._record(request, "update", "VMConfig", str(vm.vmid), changed=vm.digest != before)
 
@@ -186,8 +185,8 @@ class Pve(Reads):
         self._record(request, "stop", "VM", str(vm.vmid), changed=vm.status == "running")
         return self._start_task(vm, "qmstop", "finish_stop", (), "vm-start")
 
-    def finish_stop(self, vm: Vm) -> None:
-        machines_of(self.world).power_off(vm.machine.name, clean=False)
+    def finish_stop(self, vm: Vm, clean: bool = False) -> None:  # noqa: FBT001, FBT002 (an event's arguments are a tuple)
+        machines_of(self.world).power_off(vm.machine.name, clean=clean)
         vms.apply_pending(vm)
 
     def _shutdown(self, vm: Vm, _: Any, parameters: Values, request: Request) -> str:
@@ -199,11 +198,7 @@ class Pve(Reads):
         ignored = not vm.machine.running or (vm.has_agent and not machines_of(world).has_agent(vm.machine.name))
         if vm.status == "running" and (ignored or takes > timeout):
             return self._start_task(vm, "qmshutdown", "finish_hanging_shutdown", (parameters.get("forceStop") == "1",), timeout)
-        return self._start_task(vm, "qmshutdown", "finish_shutdown", (), takes if vm.status == "running" else 0.5)
-
-    def finish_shutdown(self, vm: Vm) -> None:
-        machines_of(self.world).power_off(vm.machine.name, clean=True)
-        vms.apply_pending(vm)
+        return self._start_task(vm, "qmshutdown", "finish_stop", (True,), takes if vm.status == "running" else 0.5)
 
     def finish_hanging_shutdown(self, vm: Vm, force: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
         if not force:

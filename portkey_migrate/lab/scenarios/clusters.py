@@ -8,7 +8,7 @@ from portkey_migrate.lab.api.rights import Rule
 from portkey_migrate.lab.commands.ansible import NO_MACHINES
 from portkey_migrate.lab.commands.helm import KILLED
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, workload_spec
 from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.scenarios.changes import patch_all
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -137,8 +137,7 @@ def virtual_address_on_both_clusters(world: Simulation, _node: str) -> None:
     kube-vip on K3s also announces the virtual address of Talos: each of them answers for some seconds (facts/talos#an-address-of-its-own).
     """
     container = {"name": "kube-vip", "image": "ghcr.io/kube-vip/kube-vip:v0.8.9", "env": [{"name": "address", "value": _ADDRESS}]}
-    labels = {"app.kubernetes.io/name": "kube-vip"}
-    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}}}
+    spec = workload_spec({"app.kubernetes.io/name": "kube-vip"}, {"containers": [container]})
     world.store.create("source", "DaemonSet", {"metadata": {"name": "kube-vip", "namespace": "kube-system"}, "spec": spec}, INITIAL_WRITER)
     talos = talos_of(world)
     claimed = {address for one in talos.running.values() if one.config for address in one.config.virtual_addresses}

@@ -6,7 +6,7 @@ import json
 
 from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.faults import CallHook, add_hook
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make, workload_spec
 from portkey_migrate.lab.machines.k3s import EtcdMembers, k3s
 from portkey_migrate.lab.machines.machine import machines_of
 from portkey_migrate.lab.objects.store import Writer, timestamp
@@ -39,12 +39,11 @@ def data_on_node_disk(world: Simulation, node: str) -> None:
     create("PersistentVolume", {**volume, "persistentVolumeReclaimPolicy": "Delete"})
     create("PersistentVolumeClaim", {**modes, "volumeName": _LOCAL_APP, "resources": {"requests": {"storage": "5Gi"}}}, _LOCAL_APP)
     image = next(iter(world.parts["environment"].images))
-    labels = {"app.kubernetes.io/name": _LOCAL_APP}
     pod = {
         "containers": [{"name": "main", "image": image, "volumeMounts": [{"name": "data", "mountPath": "/data"}]}],
         "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": _LOCAL_APP}}],
     }
-    create("Deployment", {"replicas": 1, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}, _LOCAL_APP)
+    create("Deployment", workload_spec({"app.kubernetes.io/name": _LOCAL_APP}, pod, replicas=1), _LOCAL_APP)
 
 
 @scenario(subject="node")
@@ -181,9 +180,8 @@ def reboots_not_paused(world: Simulation, _app: str) -> None:
 
     Kured may reboot a K3s node at any time, because nobody holds its lock.
     """
-    labels = {"app.kubernetes.io/name": "kured"}
     containers = [{"name": "kured", "image": next(iter(world.parts["environment"].images))}]
-    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": {"containers": containers}}}
+    spec = workload_spec({"app.kubernetes.io/name": "kured"}, {"containers": containers})
     metadata = {"name": "kured-unlocked", "namespace": "kube-system"}
     world.store.create("source", "DaemonSet", {"kind": "DaemonSet", "metadata": metadata, "spec": spec}, INITIAL_WRITER)
 
@@ -226,8 +224,7 @@ def pods_do_not_fit(world: Simulation, node: str) -> None:
         )
         memory = int((amount(other["status"]["allocatable"]["memory"]) - used) / 2**20) - _FREE
         container = {"name": "main", "image": _IMAGE, "resources": {"requests": {"memory": f"{memory}Mi"}}}
-        labels = {"app.kubernetes.io/name": f"batch-{name}"}
-        template = {"metadata": {"labels": labels}, "spec": {"nodeSelector": {"kubernetes.io/hostname": name}, "containers": [container]}}
-        spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+        pod = {"nodeSelector": {"kubernetes.io/hostname": name}, "containers": [container]}
+        spec = workload_spec({"app.kubernetes.io/name": f"batch-{name}"}, pod, replicas=1)
         deployment = {"kind": "Deployment", "metadata": {"name": f"batch-{name}", "namespace": "batch"}, "spec": spec}
         make(world, "source", deployment)

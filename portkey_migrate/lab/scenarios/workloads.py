@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make, secret_value
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make, secret_value, workload_spec
 from portkey_migrate.lab.scenarios.changes import commit_change, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
@@ -68,10 +68,8 @@ def namespace_not_empty(world: Simulation, app: str) -> None:
 @scenario()
 def namespace_taken(world: Simulation, app: str) -> None:
     """Another Deployment with the app's name runs on the target."""
-    labels = {"app": "somebody"}
     image = next(iter(world.parts["environment"].images))
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": image}]}}
-    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+    spec = workload_spec({"app": "somebody"}, {"containers": [{"name": "main", "image": image}]}, replicas=1)
     make(world, "target", {"kind": "Namespace", "metadata": {"name": app}})
     make(world, "target", {"kind": "Deployment", "metadata": {"name": app, "namespace": app}, "spec": spec})
 

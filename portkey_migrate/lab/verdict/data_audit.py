@@ -79,13 +79,11 @@ def two_writer_seconds(world: Simulation, app: str, since: float) -> TwoWriterSe
     same = split = 0.0
     for images in items.values():
         all_of_them = [(image.name, one) for image in images for one in write_periods(image)]
-        for n, (name, one) in enumerate(all_of_them):
-            for other_name, other in all_of_them[n + 1 :]:
-                overlap = min(one.end, other.end, world.now) - max(one.start, other.start, start)
-                if overlap > 0 and name == other_name:
-                    same += overlap
-                elif overlap > 0:
-                    split += overlap
+        for (name, one), (other_name, other) in combinations(all_of_them, 2):
+            if name == other_name:
+                same += _overlap(one, other, start, world.now)
+            else:
+                split += _overlap(one, other, start, world.now)
     same += sum(seconds_on_both_clusters(nfs(world).folders[name].write_periods, start, world.now) for name in _nfs_folders(world, app))
     in_folders = [two_writer_seconds_in_folders(world, folder, start) for folder in folders]
     return TwoWriterSeconds(same + sum(one[0] for one in in_folders), split + sum(one[1] for one in in_folders))

@@ -45,10 +45,7 @@ def create_machines(world: Simulation, facts: Facts, by: Writer) -> None:
         machine = machines[name]
         machine.address = node["ip"]
         disk = machine.disks[machine.boots[0]]
-        if cluster == k3s_system.CLUSTER:
-            disk.system = machine.running = k3s_system.NAME
-        else:
-            disk.system = machine.running = "talos"
+        disk.system = machine.running = k3s_system.NAME if cluster == k3s_system.CLUSTER else "talos"
     _install_k3s(world, facts["clusters"][k3s_system.CLUSTER])
 
 

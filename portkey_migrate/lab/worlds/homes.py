@@ -18,7 +18,6 @@ from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
-from portkey_migrate.lab.commands.charts import Chart
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
 from portkey_migrate.lab.controllers.controller import Controller
 from portkey_migrate.lab.controllers.ingress import IngressController
@@ -29,7 +28,7 @@ from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import NAMESPACE as FLUX
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, create_storage, make, secret_value, token
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, create_missing, create_storage, make, secret_value, token, workload_spec
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
 from portkey_migrate.lab.machines.k3s import k3s
 from portkey_migrate.lab.machines.nodes import register
@@ -60,9 +59,7 @@ class Product:
 
 def _program(name: str, image: str, namespace: str = _SYSTEM, **metadata: Any) -> Object:
     """A Deployment with one Pod."""
-    labels = {"app": name}
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": name, "image": image}]}}
-    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+    spec = workload_spec({"app": name}, {"containers": [{"name": name, "image": image}]}, replicas=1)
     return {"kind": "Deployment", "metadata": {"name": name, "namespace": namespace, **metadata}, "spec": spec}
 
 
@@ -79,7 +76,7 @@ def _k3s(facts: Facts) -> Iterable[Object]:
         chart = f"https://%{{KUBERNETES_API}}%/static/charts/{name}-34.2.1+up34.2.0.tgz"
         metadata = {"name": name, "namespace": _SYSTEM, "annotations": _from_k3s("traefik")}
         yield {"kind": "HelmChart", "metadata": metadata, "spec": {"chart": chart}, "status": {"jobName": f"helm-install-{name}"}}
-        yield releases.secret(name, _SYSTEM, 1, "deployed", releases.Rendered(name, "34.2.1+up34.2.0", []), (), START)  # by K3s' own controller
+        yield releases.secret(name, _SYSTEM, 1, "deployed", releases.rendered(name, "34.2.1+up34.2.0"), (), START)  # by K3s' own controller
 
 
 def _talos(_: Facts) -> Iterable[Object]:
@@ -227,8 +224,7 @@ def deploy(world: Simulation, facts: Facts) -> None:
         objects, deployed = [one for one in manifests(app, values, server) if one["kind"] != "Namespace"], values.get("deployed", "by-hand")
         for obj in (*({"kind": "Namespace", "metadata": {"name": name}} for name in app_facts.namespaces(facts, app)), *values.get("by-hand", ())):
             # It can exist already: the namespace `default`, or what several apps share.
-            if world.store.get(K3S_CLUSTER, obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) is None:
-                make(world, K3S_CLUSTER, _with_values(world, obj) if obj["kind"] == "Secret" else copy.deepcopy(obj))
+            create_missing(world, K3S_CLUSTER, _with_values(world, obj) if obj["kind"] == "Secret" else copy.deepcopy(obj))
         _create_secrets(world, app, values)
         if deployed in FROM_GIT:
             continue
@@ -236,7 +232,7 @@ def deploy(world: Simulation, facts: Facts) -> None:
             make(world, K3S_CLUSTER, by_helm(app, obj) if deployed == "helm" else _by_hand(obj))
         if deployed == "helm":
             rendered = [by_helm(app, obj) for obj in objects]
-            chart = Chart(app, "0.1.0", (), tuple(rendered))
+            chart = releases.rendered(app, "0.1.0", rendered)
             make(world, K3S_CLUSTER, releases.secret(app, app_facts.namespaces(facts, app)[0], 1, "deployed", chart, rendered, world.now))
     for cluster, cluster_facts in facts["clusters"].items():
         for obj in bootstrap(cluster_facts["flux"]["path"]) if cluster_facts.get("flux") else ():

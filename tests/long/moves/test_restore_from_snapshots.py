@@ -73,9 +73,9 @@ def operator_in(middles, phase, folder, change=lambda _: None):
         return world
 
     processes.import_modules()
-    copies.unpack_state(middles / phase, folder / "state")
+    copies.unpack(middles / phase, "state", folder / "state")
     with processes.lab(make_world, folder / "lab", folder / "state") as lab:
-        copies.unpack_operator(middles / phase, Path(lab.path).with_name("operator"))
+        copies.unpack(middles / phase, "operator", Path(lab.path).with_name("operator"))
         yield LabOperator(middles / "plan", folder / "state", lab, folder)
 
 

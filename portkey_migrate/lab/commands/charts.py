@@ -17,12 +17,10 @@ import yaml
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import merge_patch
+from portkey_migrate.lab.objects.store import Object, merge_patch
 from portkey_migrate.lab.platform.components import COMPONENTS, Component, Release, definition_of, definitions, manifests
 from portkey_migrate.lab.platform.components import manifests as chart_manifests
 from portkey_migrate.lab.world import Simulation
-
-Object = dict[str, Any]
 
 # ---- charts ----
 # Charts: from a repository, or from a folder of the operator whose dependencies they are.

@@ -15,11 +15,10 @@ from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.charts import Chart, HelmError
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import NotFoundError, Writer
+from portkey_migrate.lab.objects.store import NotFoundError, Object, Writer
 from portkey_migrate.lab.platform import releases
 from portkey_migrate.lab.world import Simulation
 
-Object = dict[str, Any]
 Result = dict[str, Any]
 BY = Writer("helm")
 _COMMON = {"kube-context": VALUE, "kubeconfig": VALUE, "namespace": VALUE, "debug": FLAG}

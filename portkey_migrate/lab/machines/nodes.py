@@ -16,15 +16,13 @@ from portkey_migrate.lab.app_facts import is_relay
 from portkey_migrate.lab.controllers.controller import is_active, updated_conditions
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.objects.store import Writer, timestamp
+from portkey_migrate.lab.objects.store import Object, Writer, timestamp
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.folders import nfs
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.controllers.kubelet import Kubelets
     from portkey_migrate.lab.world import Simulation
-
-Object = dict[str, Any]
 
 
 def stop_kubelet(world: Simulation, cluster: str, node: str) -> None:

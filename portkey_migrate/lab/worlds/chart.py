@@ -10,12 +10,11 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.lab import app_facts
-from portkey_migrate.lab.app_facts import CONTROLLER, Entrance, volumes
+from portkey_migrate.lab.app_facts import CONTROLLER, Entrance, Facts, volumes
 from portkey_migrate.lab.objects.kinds import KINDS
 
 Object = dict[str, Any]
 
-Facts = Mapping[str, Any]
 _INSTANCE = "app.kubernetes.io/instance"
 
 

@@ -19,7 +19,7 @@ from typing import Any
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
-from portkey_migrate.lab.controllers.controller import Controller
+from portkey_migrate.lab.controllers.controller import Controller, Object
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
@@ -39,8 +39,6 @@ from portkey_migrate.lab.platform.controllers import MetalLB, ServiceLB
 from portkey_migrate.lab.world import START, Simulation
 from portkey_migrate.lab.worlds.home_manifests import by_helm, manifests
 from portkey_migrate.lab.worlds.home_repository import FROM_GIT, application, bootstrap
-
-Object = dict[str, Any]
 
 # ---- products ----
 # The products of a cluster whose world's file lists them in `products`: their objects, custom resources and controllers.

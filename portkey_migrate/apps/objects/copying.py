@@ -26,20 +26,30 @@ from portkey_migrate.systems.kube import kube_of
 _ANNOTATIONS = "metadata.annotations."
 
 
-class CopyObject(Step):
+class StepOnTalos(Step):
+    """Changes one object of any kind on Talos."""
+
+    name_format = "{kind}:target/{namespace}/{object}"
+    object_kind: str
+    namespace: str
+    object: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.object_kind, self.namespace, self.object)
+
+    @property
+    def _original(self) -> Ref:
+        return Ref("source", self.object_kind, self.namespace, self.object)
+
+
+class CopyObject(StepOnTalos):
     """Creates an object on the target as it is on the source, without what its cluster has added. Workloads are created stopped."""
 
     kind = "object"
     name_format = "object:target/{object_kind}/{namespace}/{object}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     shared = True
-    object_kind: str
-    namespace: str
-    object: str
     ingress_class: str = ""  # of an Ingress, if the target has another controller
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), *([("get", self._original)] if "." in self.object_kind else [])]
@@ -92,10 +102,6 @@ class CopyObject(Step):
         members = context.inventory.members if context.inventory is not None else ()
         of_plan = (member.stopped for member in members if member.ref("source") == self._original)
         return next(of_plan, None) or rule_of(self.object_kind).stopped
-
-    @property
-    def _original(self) -> Ref:
-        return Ref("source", self.object_kind, self.namespace, self.object)
 
     def content(self, context: Context) -> Fields:
         """The field paths and values that a copy would get now."""
@@ -216,7 +222,7 @@ _GIVEN = f"metadata.annotations.{escape_key('portkey-migrate.io/given-to-helm')}
 _OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.io/managed-by": {}}}}
 
 
-class GiveToHelm(Step):
+class GiveToHelm(StepOnTalos):
     """Lets Helm manage the fields of an object on Talos that it manages on K3s, and `migrate` none. It changes no value of the app.
 
     Helm refuses to change the fields of another manager (facts/kubernetes#field-managers).
@@ -229,12 +235,6 @@ class GiveToHelm(Step):
     verbs = ("get",)  # without `patch` it warns
     exclusive = True
     repeats = True  # another app with this object can have written its own key meanwhile
-    object_kind: str
-    namespace: str
-    object: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         """The server rewrites the list of managers, so an annotation shows that it was sent."""
@@ -247,7 +247,7 @@ class GiveToHelm(Step):
         copy = context.get(self.ref(context)).object or {}
         others = [entry for entry in value_at(copy, _MANAGERS) or [] if entry.get("manager") not in ("helm", "portkey-migrate")]
         # After an upgrade on Talos, Helm's own entry there is the newer one.
-        of_helm = _entries_of_helm(copy) or _entries_of_helm(self._original(context))
+        of_helm = _entries_of_helm(copy) or _entries_of_helm(self._on_k3s(context))
         label = {"manager": "helm", "operation": "Apply", "apiVersion": copy.get("apiVersion"), "fieldsType": "FieldsV1", "fieldsV1": _OWN_LABEL}
         return {_MANAGERS: [*(of_helm or [label]), *others]}
 
@@ -256,9 +256,9 @@ class GiveToHelm(Step):
             return warn(f"the first `helm upgrade` on Talos needs --force-conflicts: `migrate` may not patch {self.object_kind} {self.object}")
         return ok("Helm manages its fields" if change.after else "it is not on Talos")
 
-    def _original(self, context: Context) -> Mapping[str, Any]:
+    def _on_k3s(self, context: Context) -> Mapping[str, Any]:
         try:
-            return context.get(Ref("source", self.object_kind, self.namespace, self.object)).object or {}
+            return context.get(self._original).object or {}
         except (Unreachable, NotServed):  # the app runs on Talos, and does not depend on K3s any more
             return {}
 

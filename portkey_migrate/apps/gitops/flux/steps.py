@@ -16,6 +16,7 @@ from portkey_migrate.apps.gitops.flux.objects import (
     progress_of,
 )
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
+from portkey_migrate.apps.objects.copying import StepOnTalos
 from portkey_migrate.apps.objects.object_rules import SUSPENDED
 from portkey_migrate.apps.platform.shared_deployers import waiting_for
 from portkey_migrate.core.cluster.context import Context
@@ -28,18 +29,6 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
 
 _BROUGHT = f"metadata.annotations.{escape_key('portkey-migrate.io/brought')}"
-
-
-class StepOnTalos(Step):
-    """Changes one object of any kind on Talos."""
-
-    name_format = "{kind}:target/{namespace}/{object}"
-    object_kind: str
-    namespace: str
-    object: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
 
 
 class BringAlong(StepOnTalos):
@@ -69,10 +58,6 @@ class BringAlong(StepOnTalos):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return self.first_change(observed, context).after
-
-    @property
-    def _original(self) -> Ref:
-        return Ref("source", self.object_kind, self.namespace, self.object)
 
 
 def follows_k3s(on_talos: Object | None) -> bool:

@@ -9,10 +9,23 @@ from portkey_migrate.commands.cli import task_checks
 from portkey_migrate.commands.report.diagram import state_diagram
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
-from portkey_migrate.moves.state_machines.triggers import FIRED_BY
 from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
 from portkey_migrate.moves.triggers.model import Model
 
+_FIRED_BY = {
+    "advance": "`migrate advance`",
+    "rollback": "`migrate rollback KIND NAME`",
+    "abort": "a failure before the switchover: the automatic rollback",
+    "waive": "`migrate rollback KIND NAME` with `--talos-is-off`, `--without-copy` or `--overwrite`",
+    "complete": "`migrate rollback KIND NAME`, for the steps that were postponed while Talos was off",
+    "continue": "`migrate advance`, if the operator has begun a rollback with the runbook",
+    "resolve": "`migrate resolve ROW --as done`",
+    "reopen": "the rollback of an item of the phase",
+    "reset": "`migrate pin --replace`, or the rollback of the last app that had stopped together with all others",
+    "adopt": "`migrate adopt app NAME`",
+    "forget": "`migrate forget app NAME`",
+    "finish": "`migrate finish`",
+}
 _HEAD = """# The state machines
 
 Generated from `portkey_migrate/moves/state_machines/` by `make docs`. Do not edit this page.
@@ -59,7 +72,7 @@ def page() -> str:
     members = [member for module in (forward, back, without_steps, phase, finish) for member in vars(module).values()]
     models = [member for member in members if isinstance(member, type) and issubclass(member, Model)]
     rules = sorted({rule for model in models for rule, _ in model.rules.values()})
-    trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in FIRED_BY.items())
+    trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in _FIRED_BY.items())
     rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
     parts = [
         _HEAD,

@@ -16,6 +16,42 @@ Generated from the code by `make docs`. Do not edit this page.
 """
 _STATES = "`migrate advance` stops at each gate."
 
+#: What is true in each state of each kind.
+_MEANINGS = {
+    "app": {
+        "planned": "Users are on K3s. Nothing was created on Talos",
+        "prepared": "Users are on K3s. The app is created on Talos but not running",
+        "quiesced": "The app was stopped on K3s. Users are down",
+        "transferred": "Talos can use the data of the app, or will get it from the export. Users are down",
+        "started": "The app runs on Talos, but users do not reach it there yet",
+        "routed": "Users are on Talos",
+        "protected": "Users are on Talos, where backups work if the app has any. K3s can take the app back",
+        "committed": "The move is complete. A rollback is possible while K3s has a machine",
+        "reclaimed": "`migrate finish` has ended the migration, so the app cannot be rolled back",
+        "forgotten": "The app was deleted, and `migrate forget app NAME` has dropped it",
+    },
+    "node": {
+        "k3s": "The machine is a node of K3s",
+        "drained": "Its Pods run on other nodes of K3s",
+        "removed": "It is no longer a node of K3s, nor a member of its etcd",
+        "detached": "Its K3s disk is detached and kept",
+        "absent": "The VM does not exist yet",
+        "provisioned": "The VM exists, without Talos",
+        "installed": "It runs Talos from its own disk",
+        "joined": "It is a node of the Talos cluster",
+    },
+    "phase": {
+        "pending": "Nothing of the phase was moved",
+        "open": "Its apps, nodes and tasks are being moved",
+        "soaking": "All of them have moved, and the soak time of the phase is running",
+        "closed": "The phase is complete",
+    },
+    "task": {
+        "todo": "The task was not done, or it was rolled back",
+        "done": "The task is done. It is done again if its result gets too old",
+    },
+}
+
 
 def _table(title: str, about: str, columns: str, rows: Iterable[tuple[str, ...]]) -> str:
     names = columns.split(" | ")
@@ -52,7 +88,7 @@ def page() -> str:
         if method.kind == "task" and "back" in method.words  # the others are the keys `ask`, `done` and `run` of a task
     ]
     states = [row for kind in kinds.KINDS for row in _states(kind)]
-    meanings = [(f"`{name}`", f"`{state}`", meaning) for name, kind in kinds.KINDS.items() for state, meaning in kind.meanings.items()]
+    meanings = [(f"`{name}`", f"`{state}`", meaning) for name in kinds.KINDS for state, meaning in _MEANINGS[name].items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
     parts = [
         _HEAD.strip(),

@@ -53,7 +53,7 @@ from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.state_machines.app import ADOPTED, ALL_AT_ONCE, ONE_BY_ONE
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from portkey_migrate.moves.state_machines.node import CONVERTED, NEW, STOPPED
-from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
+from portkey_migrate.moves.state_machines.phase import PHASE
 from portkey_migrate.moves.state_machines.task import TASK
 from portkey_migrate.systems.proxmox import proxmox_of
 
@@ -69,7 +69,6 @@ class Kind(Generic[_Inventory]):
     inventory: type[_Inventory] | None = None  # the dataclass that `discover` returns
     by_strategy: ClassVar[Mapping[str, Lifecycle]] = {}  # the state machines that take the place of `lifecycle` with some strategies
     by_method: ClassVar[Mapping[str, Lifecycle]] = {}  # those of methods that have the same one with each strategy
-    meanings: ClassVar[Mapping[str, str]] = {}  # what is true in each state, for docs/supported.md
 
     def lifecycle(self, method: str) -> Lifecycle:
         """The states of a subject that is moved by this method. An unknown or empty method has all states of the kind."""
@@ -119,18 +118,6 @@ class Apps(Kind[AppInventory]):
     inventory = AppInventory
     by_strategy: ClassVar = {tasks.ALL_AT_ONCE: ALL_AT_ONCE}
     by_method: ClassVar = {tasks.ADOPTED: ADOPTED}
-    meanings: ClassVar = {
-        "planned": "Users are on K3s. Nothing was created on Talos",
-        "prepared": "Users are on K3s. The app is created on Talos but not running",
-        "quiesced": "The app was stopped on K3s. Users are down",
-        "transferred": "Talos can use the data of the app, or will get it from the export. Users are down",
-        "started": "The app runs on Talos, but users do not reach it there yet",
-        "routed": "Users are on Talos",
-        "protected": "Users are on Talos, where backups work if the app has any. K3s can take the app back",
-        "committed": "The move is complete. A rollback is possible while K3s has a machine",
-        "reclaimed": "`migrate finish` has ended the migration, so the app cannot be rolled back",
-        "forgotten": "The app was deleted, and `migrate forget app NAME` has dropped it",
-    }
 
     def lifecycle(self, method: str) -> Lifecycle:
         return ONE_BY_ONE
@@ -180,16 +167,6 @@ class Nodes(Kind[NodeInventory]):
     name = NODE
     changes_machines = True
     inventory = NodeInventory
-    meanings: ClassVar = {
-        "k3s": "The machine is a node of K3s",
-        "drained": "Its Pods run on other nodes of K3s",
-        "removed": "It is no longer a node of K3s, nor a member of its etcd",
-        "detached": "Its K3s disk is detached and kept",
-        "absent": "The VM does not exist yet",
-        "provisioned": "The VM exists, without Talos",
-        "installed": "It runs Talos from its own disk",
-        "joined": "It is a node of the Talos cluster",
-    }
 
     def lifecycle(self, method: str) -> Lifecycle:
         return {NEW_NODE: NEW, STOPPED_NODE: STOPPED}.get(method, CONVERTED)
@@ -259,12 +236,6 @@ class Phases(Kind[Never]):
 
     name = "phase"
     has_steps = False
-    meanings: ClassVar = {
-        PENDING: "Nothing of the phase was moved",
-        OPEN: "Its apps, nodes and tasks are being moved",
-        SOAKING: "All of them have moved, and the soak time of the phase is running",
-        CLOSED: "The phase is complete",
-    }
 
     def lifecycle(self, method: str) -> Lifecycle:
         return PHASE
@@ -284,10 +255,6 @@ class Tasks(Kind[CopiedObjects]):
 
     name = "task"
     inventory = CopiedObjects
-    meanings: ClassVar = {
-        "todo": "The task was not done, or it was rolled back",
-        "done": "The task is done. It is done again if its result gets too old",
-    }
 
     def lifecycle(self, method: str) -> Lifecycle:
         return TASK

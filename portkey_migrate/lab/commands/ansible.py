@@ -59,7 +59,6 @@ def changes(argv: Sequence[str]) -> bool:
 
 
 def ansible_playbook(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
-    del stdin
     takes, run = world.latency("ansible"), _Run()
     try:
         arguments = _parsed(argv)

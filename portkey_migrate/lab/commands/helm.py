@@ -61,10 +61,10 @@ def helm(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
             return {"code": 0, "stdout": f"{VERSION}\n", "stderr": "", "takes": takes}
         if name in ("pull", "template"):
             return {"code": 0, "stdout": _without_cluster(name, arguments, stdin), "stderr": "", "takes": takes}
-        command = _Command(world, _cluster(world, arguments), arguments, stdin)
+        command = _Command(world, _cluster(world, arguments), arguments, list(argv), stdin)
         if _CONTINUES in argv:
-            return {"code": 0, "stderr": "", "takes": 0.0, **command.finish_upgrade(list(argv))}
-        return {"code": 0, "stderr": "", "takes": takes, **getattr(command, f"run_{name}")(list(argv))}
+            return {"code": 0, "stderr": "", "takes": 0.0, **command.finish_upgrade()}
+        return {"code": 0, "stderr": "", "takes": takes, **getattr(command, f"run_{name}")()}
     except (HelmError, UsageError) as error:
         return {"code": 1, "stdout": "", "stderr": f"Error: {error}\n", "takes": takes}
 
@@ -98,8 +98,8 @@ def _cluster(world: Simulation, arguments: Arguments) -> str:
 
 
 class _Command:
-    def __init__(self, world: Simulation, cluster: str, arguments: Arguments, stdin: str) -> None:
-        self.world, self.cluster, self.arguments, self.stdin = world, cluster, arguments, stdin
+    def __init__(self, world: Simulation, cluster: str, arguments: Arguments, argv: list[str], stdin: str) -> None:
+        self.world, self.cluster, self.arguments, self.argv, self.stdin = world, cluster, arguments, argv, stdin
         self.namespace = arguments.get("namespace", "default")
 
     # ---- releases ----
@@ -128,7 +128,7 @@ class _Command:
 
     # ---- upgrade ----
 
-    def run_upgrade(self, argv: list[str]) -> Result:
+    def run_upgrade(self) -> Result:
         if len(self.arguments.words) != 2:  # noqa: PLR2004 (RELEASE CHART)
             raise HelmError('"helm upgrade" requires 2 arguments\n\nUsage:  helm upgrade [RELEASE] [CHART] [flags]')
         name, reference = self.arguments.words
@@ -153,9 +153,9 @@ class _Command:
                 raise HelmError(f"{'UPGRADE FAILED: ' if latest else ''}{error.partition(': ')[2]}")
         if self.world.parts.pop(KILLED, False):
             return {"code": 137, "stdout": "", "stderr": "Killed\n"}
-        return {"stdout": "", "takes": self.world.latency("helm"), "then": [*argv, _CONTINUES]}
+        return {"stdout": "", "takes": self.world.latency("helm"), "then": [*self.argv, _CONTINUES]}
 
-    def finish_upgrade(self, argv: list[str]) -> Result:
+    def finish_upgrade(self) -> Result:
         """The release is deployed when its objects exist, or with `--wait` when its Pods are ready."""
         name = self.arguments.words[0]
         latest = self._latest(name)
@@ -165,7 +165,7 @@ class _Command:
         objects = Chart.stored(content["chart"]).objects(self.world)
         if (self.arguments.on("wait") or self.arguments.on("atomic")) and (unready := [one for one in objects if not self._is_ready(one)]):
             if self.world.now - content["updated"] < options.seconds(self.arguments.get("timeout", "5m")):
-                return {"stdout": "", "takes": _POLL, "then": argv}
+                return {"stdout": "", "takes": _POLL, "then": self.argv}
             self._set_status(latest, "failed")
             waits_for = f"resource {unready[0]['kind']}/{self.namespace}/{unready[0]['metadata']['name']} not ready"
             raise HelmError(f"{'UPGRADE FAILED: ' if revision > 1 else ''}{waits_for}. status: InProgress\ncontext deadline exceeded")
@@ -224,8 +224,7 @@ class _Command:
         lines = (f"NAME: {labels['name']}", f"LAST DEPLOYED: {time}", f"NAMESPACE: {secret['metadata']['namespace']}", f"STATUS: {labels['status']}")
         return "\n".join((*lines, f"REVISION: {labels['version']}", "TEST SUITE: None", ""))
 
-    def run_status(self, argv: list[str]) -> Result:
-        del argv
+    def run_status(self) -> Result:
         latest = self._latest(next(iter(self.arguments.words), ""))
         if latest is None:
             raise HelmError("release: not found")
@@ -236,16 +235,14 @@ class _Command:
             return {"stdout": text + "\n"}
         return {"stdout": self._summary(latest)}
 
-    def run_history(self, argv: list[str]) -> Result:
-        del argv
+    def run_history(self) -> Result:
         labels = [secret["metadata"]["labels"] for secret in self._revisions(self.namespace, self.arguments.words[0])]
         if not labels:
             raise HelmError("release: not found")
         rows = [{"revision": int(label["version"]), "status": label["status"]} for label in labels[-int(self.arguments.get("max", "256")) :]]
         return {"stdout": json.dumps(rows, separators=(",", ":")) + "\n"}
 
-    def run_list(self, argv: list[str]) -> Result:
-        del argv
+    def run_list(self) -> Result:
         newest = {(one["metadata"]["namespace"], one["metadata"]["labels"]["name"]): one for one in self._revisions(
             "" if self.arguments.on("all-namespaces") else self.namespace)}  # fmt: skip
         shown = ("deployed", "failed") if not self.arguments.on("pending") else _PENDING
@@ -263,9 +260,8 @@ class _Command:
         head = ["NAME", "NAMESPACE", "REVISION", "UPDATED", "STATUS", "CHART", "APP VERSION"]
         return {"stdout": options.table([head, *(list(row.values()) for row in rows)])}
 
-    def run_uninstall(self, argv: list[str]) -> Result:
+    def run_uninstall(self) -> Result:
         """Deletes the objects of a release. Definitions from the chart's folder `crds` stay."""
-        del argv
         name = next(iter(self.arguments.words), "")
         latest = self._latest(name)
         if latest is None:

@@ -43,6 +43,7 @@ _OPTIONS: dict[str, dict[str, str]] = {
     "logs": {"tail": VALUE, "container": VALUE},
     "exec": {"container": VALUE, "stdin": FLAG, "quiet": FLAG},
 }
+_ALL_OPTIONS = {name: kind for group in _OPTIONS.values() for name, kind in group.items()} | _COMMON
 _SHORT = {
     "n": "namespace",
     "f": "filename",
@@ -65,9 +66,8 @@ class KubectlError(Exception):
 
 
 def changes(argv: Sequence[str]) -> bool:
-    known = {name: kind for group in _OPTIONS.values() for name, kind in group.items()} | _COMMON
     try:
-        arguments = options.parse(argv[1:], known, _SHORT)
+        arguments = options.parse(argv[1:], _ALL_OPTIONS, _SHORT)
     except UsageError:
         return False
     return arguments.words[:1] == ["apply"] and not arguments.get("dry-run")
@@ -83,23 +83,19 @@ def kubectl(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
         command = _Command(world, Api(world, cluster, "kubectl"), arguments, list(argv), stdin)
         return {"code": 0, "stderr": "", "takes": takes, **getattr(command, name.replace(" ", "_"))()}
     except KubectlError as error:
-        return _failed(str(error), takes)
+        message = str(error)
     except UsageError as error:
-        return _failed(f"error: {error}\nSee 'kubectl --help' for usage.", takes)
+        message = f"error: {error}\nSee 'kubectl --help' for usage."
     except NoContextError as error:
-        return _failed(f'error: context "{error}" does not exist', takes)
+        message = f'error: context "{error}" does not exist'
     except UnreachableError as error:
-        return _failed(f"The connection to the server {error} was refused - did you specify the right host or port?", takes)
-
-
-def _failed(message: str, takes: float) -> Result:
+        message = f"The connection to the server {error} was refused - did you specify the right host or port?"
     return {"code": 1, "stdout": "", "stderr": f"{message}\n", "takes": takes}
 
 
 def _parse(argv: Sequence[str]) -> tuple[str, Arguments]:
     """The command and its arguments. Options may stand before it."""
-    known = {name: kind for group in _OPTIONS.values() for name, kind in group.items()} | _COMMON
-    words = options.parse(argv[1:], known, _SHORT).words
+    words = options.parse(argv[1:], _ALL_OPTIONS, _SHORT).words
     name = " ".join(words[:2]) if words[:1] == ["rollout"] else "".join(words[:1])
     if name not in _OPTIONS:
         raise UsageError(f'unknown command "{name}" for "kubectl"')

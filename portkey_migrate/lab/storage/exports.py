@@ -95,6 +95,4 @@ def _is_lost(world: Simulation, address: str) -> bool:
 
 
 def exports(world: Simulation) -> Exports:
-    if "exports" not in world.parts:
-        world.parts["exports"] = Exports()
-    return cast("Exports", world.parts["exports"])
+    return cast("Exports", world.parts.setdefault("exports", Exports()))

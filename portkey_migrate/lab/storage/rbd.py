@@ -82,7 +82,6 @@ def changes(world: Simulation, argv: Sequence[str]) -> bool:
 
 
 def rbd(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
-    del stdin
     try:
         words, options = _parse_arguments(argv)
     except UsageError as error:
@@ -95,7 +94,9 @@ def rbd(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
         return _result(world, EINVAL, "", "rbd: image name was not specified\n")
     if "--format" in options and command in (_snap_create, _snap_rm, _rollback):
         return _result(world, EPERM, "", "rbd: unrecognised option '--format'\n")
-    return command(world, rest[0], options)
+    image, snap = _find_image(world, rest[0], options)
+    result = None if image is None else command(world, image, snap, options)
+    return result or _missing(world, rest[0], "[]" if command is _diff else "")
 
 
 def _find_image(world: Simulation, spec: str, options: dict[str, str]) -> tuple[Image | None, str]:
@@ -105,10 +106,10 @@ def _find_image(world: Simulation, spec: str, options: dict[str, str]) -> tuple[
     return ceph(world).image(pool if slash else options.get("--pool", options.get("-p", "rbd")), name), snap
 
 
-def _missing(world: Simulation, name: str) -> Result:
+def _missing(world: Simulation, name: str, stdout: str) -> Result:
     time = datetime.fromtimestamp(world.now, UTC).isoformat()
     log_line = f"{time} 7f1 -1 librbd::image::OpenRequest: failed to retrieve name: (2) No such file or directory\n"
-    return _result(world, ENOENT, "", f"{log_line}rbd: error opening image {name}: (2) No such file or directory\n")
+    return _result(world, ENOENT, stdout, f"{log_line}rbd: error opening image {name}: (2) No such file or directory\n")
 
 
 def _format_time(t: float) -> str:
@@ -119,19 +120,15 @@ def _output(world: Simulation, options: dict[str, str], data: Any, text: str) ->
     return _result(world, 0, json.dumps(data, separators=(",", ":")) if options.get("--format") == "json" else text)
 
 
-def _status(world: Simulation, spec: str, options: dict[str, str]) -> Result:
-    image, _ = _find_image(world, spec, options)
-    if image is None:
-        return _missing(world, spec)
+def _status(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
     watchers = [{"address": one.address, "client": one.number, "cookie": one.cookie} for one in ceph(world).watchers(world, image)]
     lines = [f"\twatcher={one['address']} client.{one['client']} cookie={one['cookie']}" for one in watchers]
     return _output(world, options, {"watchers": watchers}, "Watchers:\n" + "\n".join(lines) + "\n" if lines else "Watchers: none\n")
 
 
-def _info(world: Simulation, spec: str, options: dict[str, str]) -> Result:
-    image, snap = _find_image(world, spec, options)
-    if image is None or (snap and not _snapshot(image, snap)):
-        return _missing(world, spec)
+def _info(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result | None:
+    if snap and not _snapshot(image, snap):
+        return None
     data: dict[str, Any] = {
         "name": image.name,
         "id": image.id,
@@ -158,10 +155,7 @@ def _snapshot(image: Image, name: str) -> Snapshot | None:
     return next((one for one in image.snapshots if one.name == name), None)
 
 
-def _snap_ls(world: Simulation, spec: str, options: dict[str, str]) -> Result:
-    image, _ = _find_image(world, spec, options)
-    if image is None:
-        return _missing(world, spec)
+def _snap_ls(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
     snapshots = [
         {"id": one.id, "name": one.name, "size": image.size, "protected": "false", "timestamp": _format_time(one.t)} for one in image.snapshots
     ]
@@ -169,10 +163,7 @@ def _snap_ls(world: Simulation, spec: str, options: dict[str, str]) -> Result:
     return _output(world, options, snapshots, head + "".join(f"{one['id']}  {one['name']}  {one['size']}  {one['timestamp']}\n" for one in snapshots))
 
 
-def _snap_create(world: Simulation, spec: str, options: dict[str, str]) -> Result:
-    image, snap = _find_image(world, spec, options)
-    if image is None:
-        return _missing(world, spec)
+def _snap_create(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
     if not snap:
         return _result(world, EINVAL, "", "rbd: snapshot name was not specified\n")
     if _snapshot(image, snap) is not None:
@@ -183,10 +174,7 @@ def _snap_create(world: Simulation, spec: str, options: dict[str, str]) -> Resul
     return _result(world, 0, "", "Creating snap: 100% complete...done.\n")
 
 
-def _snap_rm(world: Simulation, spec: str, options: dict[str, str]) -> Result:
-    image, snap = _find_image(world, spec, options)
-    if image is None:
-        return _missing(world, spec)
+def _snap_rm(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
     snapshot = _snapshot(image, snap)
     if snapshot is None:
         return _result(world, ENOENT, "", "Removing snap: 0% complete...failed.\nrbd: failed to remove snapshot: (2) No such file or directory\n")
@@ -195,30 +183,29 @@ def _snap_rm(world: Simulation, spec: str, options: dict[str, str]) -> Result:
     return _result(world, 0, "", "Removing snap: 100% complete...done.\n")
 
 
-def _rollback(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+def _rollback(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result | None:
     """Succeeds even while a client writes, without a warning (facts/ceph#snapshots-and-rollbacks)."""
-    image, snap = _find_image(world, spec, options)
-    snapshot = None if image is None else _snapshot(image, snap)
-    if image is None or snapshot is None:
-        return _missing(world, spec)
+    snapshot = _snapshot(image, snap)
+    if snapshot is None:
+        return None
     ceph(world).roll_back(world, image, snapshot)
     _record_write(world, "rollback", "Image", f"{image.name}@{snap}", changed=True, status=0)
     return _result(world, 0)
 
 
-def _diff(world: Simulation, spec: str, options: dict[str, str]) -> Result:
+def _diff(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result | None:
     """The extents written since a snapshot: one of 4 KiB for each record. A failing command prints `[]` too."""
-    image, _ = _find_image(world, spec, options)
     since = options.get("--from-snap", "")
-    snapshot = None if image is None else _snapshot(image, since)
-    if image is None or (since and snapshot is None):
-        return {**_missing(world, spec), "stdout": "[]"}
+    snapshot = _snapshot(image, since)
+    if since and snapshot is None:
+        return None
     written = count(minus(ceph(world).content(world, image), snapshot.content if snapshot is not None else ()))
     extents = [{"offset": 4096 * n, "length": 4096, "exists": "true"} for n in range(min(written, image.size // 4096))]
     return _output(world, options, extents, "".join(f"{one['offset']}  {one['length']}  data\n" for one in extents))
 
 
-_COMMANDS: dict[str, Callable[[Any, str, dict[str, str]], Result]] = {
+#: A command returns None if it cannot open the snapshot.
+_COMMANDS: dict[str, Callable[[Simulation, Image, str, dict[str, str]], Result | None]] = {
     "status": _status,
     "info": _info,
     "snap ls": _snap_ls,
@@ -235,7 +222,6 @@ _COMMANDS: dict[str, Callable[[Any, str, dict[str, str]], Result]] = {
 
 def ceph_command(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     """`ceph osd blocklist ls|add|rm`."""
-    del stdin
     try:
         words, options = _parse_arguments(argv)
     except UsageError as error:

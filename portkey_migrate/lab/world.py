@@ -14,22 +14,13 @@ from datetime import UTC, datetime
 from typing import Any, Protocol
 
 from portkey_migrate.lab.calls import Call
+from portkey_migrate.lab.controllers.controller import Controller
 from portkey_migrate.lab.faults import FAULTS, Fault, Faults, run_hooks
 from portkey_migrate.lab.latency import RANGES
 from portkey_migrate.lab.objects.store import Store
 
 #: A Saturday, 14:30 in Berlin: inside the weekend windows of the shipped plan, and never the current date.
 START = datetime(2026, 1, 10, 13, 30, tzinfo=UTC).timestamp()
-
-
-class Controller(Protocol):
-    """A controller of a cluster. It must be picklable."""
-
-    name: str
-
-    def reconcile(self, world: Simulation, now: float) -> float | None:
-        """Reads and writes through `world.store` with `Writer(self.name)`. Returns when to run again even if nothing changes."""
-        ...
 
 
 class Link(Protocol):

@@ -164,4 +164,4 @@ def notify_controllers(world: Simulation, cluster: str, node: str) -> None:
     for name in _NODE_CONTROLLERS:
         controller = world.controllers.get(f"{cluster}/{name}")
         if controller is not None:
-            controller.notice(world, "Node", None, node_object)  # type: ignore[attr-defined] # ours all have it
+            controller.notice(world, "Node", None, node_object)

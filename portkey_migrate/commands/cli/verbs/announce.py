@@ -12,7 +12,7 @@ from portkey_migrate.commands.report.drawing.pages import Lines
 @click.command("announce", cls=Verb)
 @options.output()
 @options.folders
-def command(shared: SharedOptions) -> int:
+def command(shared: SharedOptions) -> None:
     """Prints what users should know before the next window: when it is, which apps move, and what they will notice.
 
     The texts are those of `tell:` in phases/apps.yaml. Times are in the time zone of the plan. It sends nothing.
@@ -26,4 +26,3 @@ def command(shared: SharedOptions) -> int:
     page = TeamStatus(shared).page()
     found = messages.build_announcement(page.users.coming, plan, page.now, page.tz)
     printing.result(found if found is not None else Lines(("All apps have moved.",)), shared.output)
-    return 0

@@ -11,7 +11,7 @@ from portkey_migrate.commands.cli import options, printing, run_command
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
-def command(shared: run_command.SharedOptions) -> int:
+def command(shared: run_command.SharedOptions) -> None:
     """Writes Talos' folder for Flux or Argo CD, for you to commit.
 
     The files go into git/ beside phases/, with the paths that they get in your repository. They point to your own folders, and hold no secret.
@@ -23,4 +23,3 @@ def command(shared: run_command.SharedOptions) -> int:
         folder = viewer.talos_folder()
     run_command.warn_unverified(shared.state_folder)
     printing.result(git_files.write(folder, shared.plan_folder), shared.output)
-    return 0

@@ -18,7 +18,7 @@ from portkey_migrate.journal.read import history, load
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.utc
 @options.folders
-def command(subject: tuple[str, ...], since: str | None, shared: run_command.SharedOptions) -> int:
+def command(subject: tuple[str, ...], since: str | None, shared: run_command.SharedOptions) -> None:
     """Lists every move with its time, operator and result. For one subject it also lists the steps."""
     run_command.warn_unverified(shared.state_folder)
     wanted = subjects.parse(subject)
@@ -35,7 +35,6 @@ def command(subject: tuple[str, ...], since: str | None, shared: run_command.Sha
     entries = history(shared.state_folder, wanted, after)
     world, untrusted = (journal.world, journal.untrusted) if journal is not None else ("", "")
     printing.result(History(wanted or "", entries, world, UTC if shared.utc else None, untrusted, after), shared.output)
-    return 0
 
 
 def _parse_since(since: str | None, now: datetime) -> datetime | None:

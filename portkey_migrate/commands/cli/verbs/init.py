@@ -30,7 +30,7 @@ STRATEGIES = ROLLING, ALL_AT_ONCE
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(name: str, example: str | None, strategy: str, shared: run_command.SharedOptions) -> int:
+def command(name: str, example: str | None, strategy: str, shared: run_command.SharedOptions) -> None:
     """Reads your clusters and writes a plan for you to review.
 
     It changes nothing in a cluster, and never a plan that exists: run again, it shows what has changed in the clusters since.
@@ -47,4 +47,3 @@ def command(name: str, example: str | None, strategy: str, shared: run_command.S
         )
     )
     printing.result(InitPage(result), shared.output)
-    return 0

@@ -12,7 +12,7 @@ from portkey_migrate.commands.report.inventory import InventoryPage
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
-def command(shared: run_command.SharedOptions) -> int:
+def command(shared: run_command.SharedOptions) -> None:
     """Shows where each object of K3s belongs, and what blocks each app.
 
     An object belongs to an app, is shared, is part of the platform, is left behind, or is unassigned. The command reads K3s and the plan, and works
@@ -24,4 +24,3 @@ def command(shared: run_command.SharedOptions) -> int:
         content = overview(viewer.assignment(), viewer.plan, viewer.blockers())
     run_command.warn_unverified(shared.state_folder)
     printing.result(InventoryPage(content), shared.output)
-    return 0

@@ -28,7 +28,7 @@ def command() -> None:
 @click.option("--world", metavar="NAME|FILE", default="portkey", show_default=True, shell_complete=completion.worlds, help="The simulated clusters.")
 @click.option("--seed", type=int, default=1, show_default=True, help="The random seed for latencies, faults and requests.")
 @options.folders
-def up(world: str, seed: int, shared: run_command.SharedOptions) -> int:
+def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
     """Starts the lab in the background and prints two export lines.
 
     For the plan of `migrate init --example`, the world `portkey` has both clusters and 4 apps, so that one can move at once. `portkey-start-apps`
@@ -43,33 +43,30 @@ def up(world: str, seed: int, shared: run_command.SharedOptions) -> int:
     next_ = lab_session.first_command(world) if paths.has_plan(shared.home) else "migrate init"
     whole_plan = WHOLE_EXAMPLE if lab_session.is_for_single_apps(world) else ""
     printing.notice(LabStart(world, seed, str(lab_session.kubeconfig(exports)), next_, whole_plan))
-    return 0
 
 
 @command.command("wait")
 @click.argument("duration", metavar="DURATION")
-def wait(duration: str) -> int:
+def wait(duration: str) -> None:
     """Lets time pass in the lab: 90s, 15m, 48h, 7d."""
     passing = seconds(duration)
     from portkey_migrate.commands.rehearsal import lab_session
 
     printing.result(Lines((lab_session.wait(passing),)))
-    return 0
 
 
 @command.command("users")
-def users() -> int:
+def users() -> None:
     """Shows what users of the apps see now."""
     from portkey_migrate.commands.rehearsal import lab_session
 
     printing.result(Lines(tuple(lab_session.users())))
-    return 0
 
 
 @command.command("break")
 @click.argument("fault", metavar="FAULT")
 @subjects.argument()
-def break_(fault: str, subject: tuple[str, ...]) -> int:
+def break_(fault: str, subject: tuple[str, ...]) -> None:
     """Breaks something: the name of a scenario, or KIND@N for a fault at the Nth mutating call from now.
 
     A scenario affects one app: the one you name, or else the first one.
@@ -78,7 +75,6 @@ def break_(fault: str, subject: tuple[str, ...]) -> int:
     from portkey_migrate.commands.rehearsal import lab_session
 
     printing.result(Lines((lab_session.break_(aliases.scenario_or_fault(fault), wanted.partition("/")[2] if wanted else ""),)))
-    return 0
 
 
 @command.command("verdict")
@@ -93,13 +89,12 @@ def verdict(output: str) -> int:
 
 
 @command.command("down")
-def down() -> int:
+def down() -> None:
     """Stops the lab. Its journal stays in state/lab/."""
     from portkey_migrate.commands.rehearsal import lab_session
 
     lab_session.down()
     sys.stderr.write("The lab has stopped. Now run: unset PORTKEY_MIGRATE_LAB PORTKEY_MIGRATE_STATE\n")
-    return 0
 
 
 def seconds(text: str) -> float:

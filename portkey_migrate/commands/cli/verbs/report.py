@@ -15,7 +15,7 @@ HTML = "html"
 @click.option("-o", "--output", type=click.Choice([*formats.names(), HTML]), default="markdown", show_default=True, help="Output format.")
 @options.utc
 @options.folders
-def command(shared: SharedOptions) -> int:
+def command(shared: SharedOptions) -> None:
     """Prints the status for everyone: what is down, what moves next and what users will notice, the progress, and the next command.
 
     Markdown is for a ticket or a chat. HTML is one file that needs no network: migrate report -o html > status.html
@@ -31,4 +31,3 @@ def command(shared: SharedOptions) -> int:
         printing.document(html.page(page))
     else:
         printing.result(page, shared.output)
-    return 0

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(side: str | None, shared: run_command.SharedOptions) -> int:
+def command(side: str | None, shared: run_command.SharedOptions) -> None:
     """Prints the ClusterRoles, the Proxmox privileges and the Ceph capabilities that this plan needs.
 
     With `source` or `target`, only the ClusterRole of that cluster, for `kubectl apply -f -`. Changes nothing.
@@ -33,7 +33,6 @@ def command(side: str | None, shared: run_command.SharedOptions) -> int:
     if side is not None and page.incomplete:
         printing.notice(page._replace(roles={}, optional_rules={}, optional=(), privileges=(), capabilities={}))
     printing.result(Manifest(page.roles[side], page.optional_rules[side]) if side is not None else page, shared.output)
-    return 0
 
 
 def _roles(viewer: Viewer) -> Roles:

@@ -20,7 +20,7 @@ _EXTRA = ("anyio", "segno", "starlette", "uvicorn")
 @click.option("--key", metavar="FILE", default="", help="The key of the certificate.")
 @options.utc
 @options.folders
-def command(lan: bool, port: int, address: str | None, name: str, cert: str, key: str, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
+def command(lan: bool, port: int, address: str | None, name: str, cert: str, key: str, shared: run_command.SharedOptions) -> None:  # noqa: FBT001 - click passes by keyword
     """Serves the page of `migrate report -o html` and keeps it up to date.
 
     Without --lan only this machine can open it. It changes nothing and never blocks another command.
@@ -53,7 +53,6 @@ def command(lan: bool, port: int, address: str | None, name: str, cert: str, key
         printing.qr_code(lambda inverted: qr_code.lines(place.link, inverted=inverted))
     printing.notice(Lines(tuple(_notes(lan=lan, encrypted=bool(cert)))))
     server.run(status.page, place, listener)
-    return 0
 
 
 def _notes(*, lan: bool, encrypted: bool) -> list[str]:

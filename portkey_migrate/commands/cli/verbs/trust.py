@@ -16,7 +16,7 @@ from portkey_migrate.core.errors import Usage
 @options.output("table", "wide", "json", "yaml", "name")
 @options.utc
 @options.folders
-def command(shared: run_command.SharedOptions) -> int:
+def command(shared: run_command.SharedOptions) -> None:
     """Shows a journal that was not written on this machine, and accepts it.
 
     Commands refuse a journal from a repository, another machine or a backup, and one that another program has changed: it could make them delete
@@ -30,7 +30,6 @@ def command(shared: run_command.SharedOptions) -> int:
     printing.result(page, shared.output)
     if page.untrusted:
         _accept(shared, plan.name)
-    return 0
 
 
 def _accept(shared: run_command.SharedOptions, name: str) -> None:

@@ -18,7 +18,7 @@ _PATH = click.Path(path_type=Path, readable=False)
 @click.option("--blocks", type=_PATH, required=True, shell_complete=completion.files, help="The kept blocks of FILE.")
 @click.option("--to", type=_PATH, required=True, shell_complete=completion.files, help="The file to write. It must not exist.")
 @options.output("table", "json", "yaml")
-def command(file: Path, blocks: Path, to: Path, output: str) -> int:
+def command(file: Path, blocks: Path, to: Path, output: str) -> None:
     """Rebuilds a file from the blocks that a rollback has kept.
 
     On a nearly full volume, a copy back keeps only the blocks that it replaces in a large file. This command writes the file as it was before. FILE
@@ -36,4 +36,3 @@ def command(file: Path, blocks: Path, to: Path, output: str) -> int:
         f"Check it before you use it: it is the earlier file only if {file} has not changed since the rollback.",
     )
     printing.result(OutcomePage("unpatch", "", "", 0, lines), output)
-    return 0

@@ -43,7 +43,6 @@ _KNOWN_KEYS = frozenset({*SIDES, "proxmox", "ceph", "hosts", "talos", "repo", "n
 _CLUSTER_KEYS = frozenset({"kubeconfig", "context"})
 _PROXMOX_KEYS = frozenset({"url", "token", "fingerprint"})
 _SSH = ("ssh", "root@{address}")
-#: Keys of a user in a kubeconfig.
 _load = partial(yaml.load, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))  # ten times as fast as `yaml.safe_load`
 _SHORTEST_SECRET = 6  # characters; hiding a shorter text would hide parts of other words
 _SECRET_TIMEOUT = 30.0  # seconds; the command may wait until the operator touches a security key

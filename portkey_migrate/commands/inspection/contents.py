@@ -28,7 +28,6 @@ class Contents:
         return ClusterObjects.from_manifests(self.all(*self.objects), self.unread)
 
     def list(self, system: str, kind: str, namespace: str = "") -> Sequence[Object]:
-        del system
         return self.cluster.list(kind, namespace)
 
     def all(self, *kinds: str) -> Sequence[Object]:

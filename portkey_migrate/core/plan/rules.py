@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from ipaddress import ip_interface
 from typing import NamedTuple
 
-from portkey_migrate.core.model import Cluster, Plan
+from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
@@ -52,7 +52,7 @@ def _pods_and_services_are_apart(plan: Plan) -> Iterator[Found]:
 
     See facts/kubernetes#pod-and-service-networks.
     """
-    for side, cluster in _sides(plan):
+    for side, cluster in (("source", plan.source), ("target", plan.target)):
         pods, services = cluster.facts.get("pods"), cluster.facts.get("services")
         where = _place(plan, f"{side}.pods")
         if pods and ip_interface(pods).ip != ip_interface(pods).network.network_address:
@@ -142,10 +142,6 @@ def _people_know_of_an_outage(plan: Plan) -> Iterator[Found]:
 
 def _place(plan: Plan, key: str) -> str:
     return plan.places.get(key, "phases/migration.yaml:1")
-
-
-def _sides(plan: Plan) -> list[tuple[str, Cluster]]:
-    return [("source", plan.source), ("target", plan.target)]
 
 
 RULES: dict[str, Callable[[Plan], Iterator[Found]]] = {

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -43,10 +43,6 @@ class Chart:
     @classmethod
     def stored(cls, content: Object) -> Chart:
         return cls(content["name"], content["version"], tuple(Release(**one) for one in content["parts"]), tuple(content["own"]))
-
-    @property
-    def content(self) -> Object:
-        return asdict(self)
 
     def definitions(self, *, from_folder: bool) -> list[Object]:
         """The custom resource definitions that Helm installs before anything else, or those in templates."""

@@ -173,9 +173,10 @@ class Api:
         return ("unchanged" if json.loads(reply.body)["metadata"]["resourceVersion"] == live["metadata"]["resourceVersion"] else "configured"), ""
 
 
-def path_of(kind: Kind, namespace: str) -> str:
+def path_of(kind: Kind, namespace: str | None) -> str:
+    """`namespace` None: the objects of all namespaces."""
     root = f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}"
-    return f"{root}/namespaces/{namespace}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
+    return f"{root}/namespaces/{namespace}/{kind.resource}" if kind.namespaced and namespace is not None else f"{root}/{kind.resource}"
 
 
 def error_of(reply: Response) -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from dataclasses import asdict
 from datetime import UTC, datetime
 from typing import Any
 
@@ -114,7 +115,7 @@ class _Command:
         return next(iter(self._revisions(self.namespace, name)[-1:]), None)
 
     def _save(self, name: str, chart: Chart, revision: int, status: str) -> None:
-        secret = releases.secret(name, self.namespace, revision, status, chart.content, chart.objects(self.world), self.world.now)
+        secret = releases.secret(name, self.namespace, revision, status, asdict(chart), chart.objects(self.world), self.world.now)
         secret_name, labels = secret["metadata"]["name"], secret["metadata"]["labels"]
         if self.world.store.get(self.cluster, "Secret", self.namespace, secret_name) is None:
             self.world.store.create(self.cluster, "Secret", secret, BY)

@@ -192,7 +192,7 @@ class _Command:
 
     def _list(self, kind: Kind) -> list[Object]:
         namespace = "" if self.arguments.on("all-namespaces") or not kind.namespaced else self.namespace
-        path = path_of(kind, namespace) if namespace or not kind.namespaced else _all(kind)
+        path = path_of(kind, namespace or None)
         selection = Selection(kind, self.arguments.get("selector"), self.arguments.get("field-selector"))
         objects = [{"apiVersion": kind.api_version, "kind": kind.kind, **one} for one in json.loads(self.api.request("GET", path).body)["items"]]
         return [one for one in objects if selection(one)]
@@ -297,10 +297,6 @@ class _Command:
         if found is None:
             raise KubectlError(missing.format(name, self.namespace))
         return found
-
-
-def _all(kind: Kind) -> str:
-    return path_of(kind, "x").replace("/namespaces/x/", "/")
 
 
 def _name(kind: Kind, name: str) -> str:

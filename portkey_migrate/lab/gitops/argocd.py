@@ -332,12 +332,14 @@ class ApplicationSets(Controller):
     def _restore(self, world: Simulation, appset: Object, current: Object, desired: Object) -> None:
         """Reverts all that the ApplicationSet does not ignore, including a paused sync (facts/argo-cd#changes-to-generated-applications)."""
         spec: Any = desired["spec"]
-        for pointer in _ignored_pointers(appset):
-            spec = _with_live_value(spec, current["spec"], pointer.strip("/").split("/")[1:])
+        for rule in appset["spec"].get("ignoreApplicationDifferences", ()):
+            for pointer in rule.get("jsonPointers", ()):
+                spec = _with_live_value(spec, current["spec"], pointer.strip("/").split("/")[1:])
         metadata = dict(current["metadata"])
         annotations = metadata.get("annotations", {})
+        preserved = [*_PRESERVED, *appset["spec"].get("preservedFields", {}).get("annotations", ())]
         metadata["annotations"] = {
-            **{key: annotations[key] for key in _preserved_annotations(appset) if key in annotations},
+            **{key: annotations[key] for key in preserved if key in annotations},
             **desired["metadata"].get("annotations", {}),
         }
         metadata["labels"] = dict(desired["metadata"].get("labels", {}))
@@ -372,13 +374,3 @@ def _with_live_value(spec: Any, live: Any, path: list[str]) -> Any:
     else:
         out.pop(key, None)
     return out
-
-
-def _ignored_pointers(appset: Object) -> list[str]:
-    """The JSON pointers in `ignoreApplicationDifferences`."""
-    return [pointer for rule in appset["spec"].get("ignoreApplicationDifferences", ()) for pointer in rule.get("jsonPointers", ())]
-
-
-def _preserved_annotations(appset: Object) -> list[str]:
-    """The annotations that stay on an Application of the ApplicationSet."""
-    return [*_PRESERVED, *appset["spec"].get("preservedFields", {}).get("annotations", ())]

@@ -150,7 +150,7 @@ class VolumeCopy(Program):
         return self._end_request(now, NO_CONNECTION if reason == "no-connection" else FAILED)
 
     def _connect(self, world: Simulation, now: float) -> float | Exit | None:
-        if self.data in volumes.unfinished(world):
+        if self.data in folders(world).unfinished:
             return self._failed(now, "This volume holds an unfinished copy, so it cannot be the source of another one", "unfinished-source")
         address = self.request["to"]
         host, _, port = address.rpartition(":")

@@ -88,9 +88,6 @@ class Ceph:
 
     # ---- images ----
 
-    def image(self, pool: str, name: str) -> Image | None:
-        return self.images.get((pool, name))
-
     def create_image(self, world: Simulation, pool: str, name: str, size: int, item: str, base: Records = ()) -> Image:
         image_id = f"{world.rng('ceph/ids').getrandbits(48):012x}"
         image = self.images[pool, name] = Image(pool, name, image_id, size, item, base, world.now, world.now)

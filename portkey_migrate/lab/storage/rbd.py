@@ -103,7 +103,7 @@ def _find_image(world: Simulation, spec: str, options: dict[str, str]) -> tuple[
     """POOL/IMAGE[@SNAP] → the image and the snapshot's name."""
     path, _, snap = spec.partition("@")
     pool, slash, name = path.rpartition("/")
-    return ceph(world).image(pool if slash else options.get("--pool", options.get("-p", "rbd")), name), snap
+    return ceph(world).images.get((pool if slash else options.get("--pool", options.get("-p", "rbd")), name)), snap
 
 
 def _missing(world: Simulation, name: str, stdout: str) -> Result:

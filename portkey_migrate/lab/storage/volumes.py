@@ -38,7 +38,7 @@ def is_bound(claim: Object | None) -> bool:
 def image_of(world: Simulation, volume: Object | None) -> Image | None:
     """The RBD image behind a PersistentVolume."""
     attributes = ((volume or {}).get("spec", {}).get("csi") or {}).get("volumeAttributes") or {}
-    return ceph(world).image(attributes.get("pool", ""), attributes.get("imageName", ""))
+    return ceph(world).images.get((attributes.get("pool", ""), attributes.get("imageName", "")))
 
 
 def volume_of(world: Simulation, cluster: str, namespace: str, claim: str) -> Object | None:
@@ -111,28 +111,23 @@ def content(world: Simulation, name: str) -> Records:
     return ceph(world).content(world, image) if image is not None else nfs(world).content(world, name)
 
 
-def unfinished(world: Simulation) -> dict[str, float]:
-    """The volumes with an unfinished copy → how much of a pass has arrived, from 0 to 1."""
-    return folders(world).unfinished
-
-
 def begin_copy(world: Simulation, name: str, at: NodeKey) -> float:
     """A copy begins to write into a volume. Returns how much has arrived before."""
     folders(world).copy_periods.setdefault(name, []).append(WritePeriod(world.now, float("inf"), at))
-    return unfinished(world).setdefault(name, 0.0)
+    return folders(world).unfinished.setdefault(name, 0.0)
 
 
 def end_copy(world: Simulation, name: str, passed: float, *, content: Records | None = None, is_whole: bool = False) -> None:
     """The copy writes no more. `passed`: the part of the rest that has arrived. `content`: what the volume contains now, after a complete pass."""
     periods = folders(world).copy_periods[name]
     periods[-1] = periods[-1]._replace(end=world.now)
-    arrived = unfinished(world)[name]
-    unfinished(world)[name] = arrived + (1.0 - arrived) * passed
+    arrived = folders(world).unfinished[name]
+    folders(world).unfinished[name] = arrived + (1.0 - arrived) * passed
     if content is not None:
         target = _image(world, name) or nfs(world).folders[name]
         target.base, target.since = content, world.now
     if is_whole:
-        del unfinished(world)[name]
+        del folders(world).unfinished[name]
         folders(world).before_copy.pop(name, None)
         folders(world).compared.discard(name)
 
@@ -152,9 +147,9 @@ def restore(world: Simulation, name: str) -> bool:
     if name in folders(world).before_copy:
         target = _image(world, name) or nfs(world).folders[name]
         target.base, target.since = folders(world).before_copy.pop(name), world.now
-        del unfinished(world)[name]
+        del folders(world).unfinished[name]
         folders(world).compared.discard(name)
-    return name not in unfinished(world)
+    return name not in folders(world).unfinished
 
 
 def _image(world: Simulation, name: str) -> Image | None:

@@ -11,7 +11,6 @@ from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines.machine import machines_of
 from portkey_migrate.lab.machines.talos import talos_of
-from portkey_migrate.lab.storage import volumes
 from portkey_migrate.lab.storage.ceph import Image, WritePeriod, ceph, write_periods
 from portkey_migrate.lab.storage.exports import exports
 from portkey_migrate.lab.storage.folders import folders, nfs, place
@@ -54,7 +53,7 @@ def _in_use(world: Simulation, client: str) -> tuple[str, ...]:
 def unfinished_copies(world: Simulation, app: str) -> int:
     """The volumes in use that hold a copy whose files have not all arrived, or were not compared."""
     in_use = {data for client in environment_of(world).users.clients_of(app) for data in _in_use(world, client.name)}
-    return len(in_use & volumes.unfinished(world).keys())
+    return len(in_use & folders(world).unfinished.keys())
 
 
 def _content(world: Simulation, data: str) -> Records:

@@ -139,9 +139,10 @@ class HttpClient:
         if found is None:
             why = f"compare it with the one that the host itself shows, then set proxmox: {{fingerprint: …}}: {self._fingerprint_command()}"
             return Unreachable(f"the certificate of {self.host} is not trusted", why=why)
+        shown = bytes.fromhex(found[1]).hex(":").upper()
         return Unreachable(
             f"the certificate of {self.host} does not match the fingerprint in the settings",
-            why=f"if the certificate was renewed and the host itself shows this fingerprint, set proxmox: {{fingerprint: {_with_colons(found[1])}}}",
+            why=f"if the certificate was renewed and the host itself shows this fingerprint, set proxmox: {{fingerprint: {shown}}}",
         )
 
 
@@ -185,7 +186,3 @@ def _message(error: ResourceException) -> str:
     errors = error.errors if isinstance(error.errors, Mapping) else {}
     wrong = {key: value for key, value in errors.items() if key != "errors"}
     return f"{error.content or error.status_message or error.status_code}{' ' + json.dumps(wrong) if wrong else ''}"[:300]
-
-
-def _with_colons(digest: str) -> str:
-    return ":".join(digest[n : n + 2] for n in range(0, len(digest), 2)).upper()

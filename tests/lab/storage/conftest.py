@@ -65,7 +65,7 @@ class Operator(LabTime):
     @property
     def image(self) -> Image:
         attributes = self.volume["spec"]["csi"]["volumeAttributes"]
-        image = ceph(self.world).image(attributes["pool"], attributes["imageName"])
+        image = ceph(self.world).images.get((attributes["pool"], attributes["imageName"]))
         assert image is not None
         return image
 

@@ -80,7 +80,7 @@ def test_reclaim_policy_decides_whether_the_image_is_deleted(policy: str, kept: 
     operator.scale("source", 0)
     operator.delete("source", "PersistentVolumeClaim", APP)
     operator.wait(60)
-    assert (ceph(operator.world).image(image.pool, image.name) is not None) is kept
+    assert (ceph(operator.world).images.get((image.pool, image.name)) is not None) is kept
     assert (operator.get("source", "PersistentVolume", name, "") is not None) is kept
 
 

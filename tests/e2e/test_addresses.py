@@ -63,7 +63,8 @@ def test_addresses_of_an_app_and_of_the_ingress_move_and_return(pools, turns, ca
     move_the_ingress(case, guest)
     return_both(case, guest)
     assert turns == {ADDRESS: ["attic", "cellar", "attic"], INGRESS: ["attic", "cellar", "attic"], INGRESS_OF_TALOS: ["cellar"]}
-    assert (metallb.names(case.target), len(balanced_services(case.target)), case.faults()) == (["lan", "lan"], 1, [])
+    assert (metallb.names(case.target), len(balanced_services(case.target))) == (["lan", "lan"], 1)
+    assert case.faults(lag={URL: 0}) == []
 
 
 def move_the_app(case, guest):

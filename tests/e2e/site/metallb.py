@@ -8,11 +8,13 @@ import yaml
 
 from tests.e2e import programs
 from tests.e2e.site import platforms, traefik
+from tests.e2e.site.network import run
 from tests.e2e.site.node import GO_SETTINGS
 from tests.e2e.site.waiting import wait_for
 
 NAMESPACE = "kube-system"
 API = f"/apis/metallb.io/v1beta1/namespaces/{NAMESPACE}"
+UNANSWERED_SYN = "net.netfilter.nf_conntrack_tcp_timeout_syn_sent"
 KINDS = {"IPAddressPool": "ipaddresspools", "L2Advertisement": "l2advertisements"}
 
 
@@ -36,6 +38,10 @@ def _start(cluster, network, stack):
     for kind, spec in (("IPAddressPool", {"addresses": [network]}), ("L2Advertisement", {"ipAddressPools": ["lan"]})):
         manifest = {"apiVersion": "metallb.io/v1beta1", "kind": kind, "metadata": {"name": "lan"}, "spec": spec}
         cluster.request("POST", f"{API}/{KINDS[kind]}", manifest).raise_for_status()
+    # A SYN that comes between the announcement and the rule of kube-proxy leaves an entry without NAT. For two minutes, that would also catch a
+    # later connection which gets the same port by chance.
+    run(*cluster.machine.enter, "sysctl", f"{UNANSWERED_SYN}=1")
+    stack.callback(run, *cluster.machine.enter, "sysctl", f"{UNANSWERED_SYN}=120")
     # The speaker needs a Pod only as the owner of its reports.
     pod = cluster.get(f"/api/v1/namespaces/{NAMESPACE}/pods")["items"][0]["metadata"]["name"]
     for program, options in {

@@ -15,6 +15,7 @@ from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines import nodes
 from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.scenarios import catalog as scenarios
+from portkey_migrate.lab.scenarios.traffic import target_ingress_down
 from portkey_migrate.moves import registry
 from tests.long.moves.plans import attic_with_a_copy
 from tests.support.lab_operator import REPO, lab_operator
@@ -277,3 +278,14 @@ def test_ingress_address_returns_while_talos_is_off(tmp_path, monkeypatch):
         assert move.verdict()["apps"][0]["serves"] == "source"
         move.happen("switch-on", 0)
         assert "undo-take-address" in task("rollback")
+
+
+def test_ingress_address_returns_by_itself_if_talos_does_not_answer_there(tmp_path, monkeypatch):
+    monkeypatch.setitem(registry.CHECKS, "k3s-serves-nothing", replace(registry.check_by_id("k3s-serves-nothing"), run=lambda _: ok()))
+    monkeypatch.setitem(EVENTS, "target-ingress-down", target_ingress_down.apply)
+    with moved(tmp_path, "speedtest") as move:
+        move.happen("target-ingress-down", 0)
+        result = move.operator.run_command("advance", "task", "move-ingress-address", "-y")
+        said = result.out + result.err
+        places = [said.find(f"{words} 192.168.0.224") for words in ("K3s has released", "Talos has", "Talos has released", "K3s has")]
+        assert (result.code != 0, min(places) > 0, places) == (True, True, sorted(places)), said

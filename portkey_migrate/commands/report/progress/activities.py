@@ -91,12 +91,8 @@ _STEPS = (
     ("", "", "add-stand-ins remove-stand-ins return-to-stand-in stand-by-relay relay-priority bridge-to-relay end-bridge copy-policy"),
     ("", "", "standby-policy export-policy admit-clients settle lead-back end-lead-back"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
-    ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting"),
-    (
-        "",
-        "",
-        "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address pin-images restore-strategy",
-    ),
+    ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images restore-strategy"),
+    ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address"),
     ("", "", "keep-sender end-copy end-receiver end-pull end-export"),
     ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----

@@ -45,6 +45,7 @@ global
   hard-stop-after 5s
 defaults
   mode tcp
+  timeout connect 2s
   # A pool of database connections can be idle for days. Keep-alive probes find a peer that is gone.
   timeout client 24d
   timeout server 24d
@@ -80,8 +81,8 @@ def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence
     places = {f"{way}-{n}": f"{IPv4Address(address)}:{port:d}" for way, port in ways for n, address in enumerate(addresses, 1)}
     servers = "".join(f"  server {name} {place}{' backup' if name.startswith('detour') else ''}\n" for name, place in places.items())
     trackers = "".join(f"  server {name} {place} track entrances/{name}\n" for name, place in places.items())
+    last = f"  server last {places['entrance-1']} backup no-check observe none\n"  # a connection ends as soon as its backend has no server left
     backend = f"""\
-  timeout connect 2s
   retries 15
   option redispatch 1
   default-server {_TLS} sni var(sess.port),concat({server_name(far_side, "")})
@@ -94,6 +95,7 @@ frontend workload
 {_log_failures("port %[var(sess.port)] through %s")}\
   tcp-request connection set-var(sess.port) dst_port
   tcp-request content set-log-level notice
+  use_backend burst if {{ be_sess_rate(entrances) ge 20 }} || {{ be_sess_rate(unchecked) ge 20 }}
   # Checks also fail while an entrance is only busy, so a connection is still tried.
   use_backend unchecked if {{ nbsrv(checked) eq 0 }}
   default_backend entrances
@@ -107,9 +109,11 @@ backend entrances
   timeout check 2s
   default-server check-sni {server_name(far_side, "0")}
   default-server check inter 30s fastinter 1s downinter 2s rise 1 fall 3 observe layer4 error-limit 1
-{servers}\
-  # A connection would end as soon as its backend has no server left.
-  server last {places["entrance-1"]} backup no-check observe none
+{servers}{last}\
+backend burst
+{backend}{trackers}{last}\
+  # Handshakes that begin together also end together, so with a short limit all would fail, again and again (facts/haproxy#bursts).
+  timeout connect 30s
 backend checked
 {trackers}\
 frontend status
@@ -155,7 +159,7 @@ backend waiting
   server service 0.0.0.0
 backend crowded
   timeout connect 200ms
-  retries 2
+  retries 5
   server service 0.0.0.0
 frontend status
   mode http

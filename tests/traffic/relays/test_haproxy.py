@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import select
 import shutil
+import signal
 import socket
 import socketserver
 import struct
@@ -74,6 +75,7 @@ class Site:
         self.ports = [self.serve(socketserver.ThreadingTCPServer((WEB, 0), Service)) for _ in range(2)]
         self.serve(socketserver.ThreadingTCPServer((DATABASE, self.ports[0]), Service))
         self.node_port, self.status = free_port(), free_port()
+        self.processes = {}
 
     def serve(self, server):
         server.daemon_threads = True
@@ -106,6 +108,7 @@ class Site:
         self.stack.callback(process.wait)
         self.stack.callback(process.kill)
         self.wait_for_status(address, b"200", b"503")
+        self.processes[address] = process
 
     def entrance(self, side="target", wait=600):
         data = certificates.issued(self.authority, {"server-name": haproxy.server_name(side, "*")}, "")
@@ -352,6 +355,16 @@ def test_waiting_connections_leave_room_for_other_apps(site, monkeypatch, limit)
     assert site.call(site.ports[0], b"text", at=OTHER_RELAY).endswith(b"text")
     assert site.call(site.ports[0], b"text").endswith(b"text"), "a crowded Service still gets what it accepts"
     if limit == "WAITING_FOR_ONE":
-        assert readable([site.send(closed, b"another app waits too", at=OTHER_RELAY)], 0.8) == []
+        assert readable([site.send(closed, b"another app waits too", at=OTHER_RELAY)], 1.3) == []
     echo(site.listen(DATABASE, closed), 3)
     assert list(map(read, waiting)) == [b"write"] * 3
+
+
+def test_handshakes_of_a_burst_may_take_longer_than_others(site):
+    site.entrance()
+    site.relay(changes=retries(0) | {"connect 2s": "connect 100ms", "ge 20": "ge 0"})
+    site.processes[ENTRANCE].send_signal(signal.SIGSTOP)
+    callers = [site.send(site.ports[0], b"text") for _ in range(3)]
+    assert readable(callers, 0.3) == []
+    site.processes[ENTRANCE].send_signal(signal.SIGCONT)
+    assert all(read(caller).endswith(b"text") for caller in callers)

@@ -52,13 +52,14 @@ def test_apps_are_reached_through_both_clusters_in_each_state(case):
         )
 
 
-def test_relay_reaches_only_the_pods_for_which_it_stands(case):
+def test_relay_reaches_only_the_pods_for_which_it_stands_and_waits_as_the_plan_says(case):
     def pods_behind(path, cluster):
         return {ask("GET", f"{BOARD}{path}", at=cluster.machine.address).content.get("says") for _ in range(30)}
 
     case.deploy("board.yaml")
     case.stop_users()  # the judge would take the name of a new Pod for a changed answer
     case.init()
+    case.edit("migration.yaml", {"connection-wait": "4s"})
     case.migrate("advance app board --to prepared -y")
     (web,) = pods_behind("", case.source)
     assert web.startswith("web-")
@@ -71,3 +72,11 @@ def test_relay_reaches_only_the_pods_for_which_it_stands(case):
     (relay,) = case.target.kubectl("--namespace=board", "get", "pods", f"{RELAYS}=web", "--output=name").split()
     sockets = case.target.kubectl("--namespace=board", "exec", relay, "--", "cat", "/proc/net/tcp6")
     assert f"{0:032}:{8080:X}" in sockets, "it listens on all addresses of IPv6"
+
+    case.source.kubectl("--namespace=board", "scale", "deployment/web", "--replicas=0")
+    wait_for("the end of the Pod", lambda: web not in case.source.kubectl("--namespace=board", "get", "pods"))
+    late = ask("GET", BOARD, at=case.target.machine.address)
+    assert late.status == 502
+    assert late.ended - late.sent >= 4
+    log = ("--namespace=pm-entrance", "logs", "--selector=portkey-migrate.io/entrance")
+    wait_for("the line in the log", lambda: "C after 20 retries" in case.source.kubectl(*log))

@@ -7,9 +7,10 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.network.network_policies import digest_of_rules
 from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.core.cluster.names import MADE_BY, NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
+from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY, NOT_A_RELAY, RELAY_LABEL, STAND_IN_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, CalledService, Change, Cluster, Member, Observation, Plan, Volume, unflatten
 from portkey_migrate.core.model.plan import Selector
@@ -319,6 +320,12 @@ def test_policy_of_a_stand_in_follows_k3s(home, copied_policy):
         "podSelector": {"matchLabels": {"app": None}},
         "ingress": None,
     }
+
+
+def test_policy_that_k3s_has_got_from_talos_follows_k3s_after_a_rollback(home, copied_policy):
+    copied_policy["spec"]["ingress"] = [{}]
+    home.source.objects["NetworkPolicy", "shop", "guard"]["metadata"] |= unflatten({COPIED_RULES_FIELD: digest_of_rules(copied_policy)})["metadata"]
+    assert steps_for_policy(home)[0].fields["spec.ingress"] == FROM_BLOG
 
 
 def test_policy_that_was_adjusted_for_talos_stays(home, copied_policy):

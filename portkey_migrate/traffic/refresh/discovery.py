@@ -85,6 +85,7 @@ def changed_policies(relays: Sequence[Relay], near: str, states: States, context
     for ref in (Ref(near, "NetworkPolicy", *place) for place in sorted(places)):
         copy, original = (find(replace(ref, system=side), context) for side in sides)
         now, copied = [digest_of_rules(policy) if policy else "" for policy in (copy, original)], value_at(copy, COPIED_RULES_FIELD)
+        copied = now[0] if near == "target" and now[0] == value_at(original, COPIED_RULES_FIELD) else copied  # K3s has got it before a rollback
         then = [states.get(side, {}).get(f"{ref.kind}/{ref.namespace}/{ref.name}", "") for side in sides]
         is_copy = now[0] in (copied, then[1]) if copy else bool(states) or near == "target"
         if now[1] in (now[0], copied) or now == then:

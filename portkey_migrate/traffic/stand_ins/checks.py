@@ -17,7 +17,7 @@ from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.refresh.discovery import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
 from portkey_migrate.traffic.relays.policies import plugin_policies
-from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
+from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
 _NOT_CALLED = "give the apps that no other app calls `called: false` in phases/apps.yaml"
 _WITHOUT_RELAYS = "the move has no relays"
@@ -85,7 +85,7 @@ def _free_pods(context: Context, side: str) -> int | None:
 def stand_in_is_current(context: Context) -> CheckResult:
     """The relays that the target has had for the app since another app moved still match its workloads, labels, ports and policies."""
     own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
-    if changes := [change for stand_in in own for change in changes_of(stand_in, context)]:
+    if changes := [change for app in own if any(find(ref, context) for ref in app.objects) for change in changes_of(app, context)]:
         return block(f"the app has changed on K3s: {listed(changes)}", "migrate refresh", value=len(changes), threshold=0, cluster="both")
     return ok("no relay of the app is out of date", value=0, threshold=0, cluster="both")
 

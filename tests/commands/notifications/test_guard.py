@@ -23,8 +23,9 @@ DOWN = Finding("app/grocy:down", messages.problem("app/grocy", "grocy does not w
 
 
 @pytest.fixture
-def guard(tmp_path: Path) -> Guard:
-    """One app was moved."""
+def guard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Guard:
+    """One app was moved, and its relays are up to date."""
+    monkeypatch.setattr("portkey_migrate.commands.session.guard.find_outdated", lambda _: [])
     app = Subject("app", "grocy", "committed", 0, serves="target")
     journal = SimpleNamespace(subjects=lambda: [app], open_transitions=list, transitions=lambda _: [])
     viewer: Any = SimpleNamespace(subjects=SimpleNamespace(journal=journal, ports=SimpleNamespace(clock=SimpleNamespace(now=lambda: NOW))))

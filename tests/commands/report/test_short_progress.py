@@ -176,7 +176,7 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
     ("seconds", "wait", "said"),
     [
         (7.0, 30.0, ["New connections waited up to about 7s (limit 30s)"]),
-        (31.0, 30.0, ["New connections failed after waiting 30s (connection-wait)"]),
+        (31.0, 30.0, ["That is over connection-wait (30s): requests may have failed"]),
         (7.0, 0.0, []),
     ],
 )

@@ -62,11 +62,11 @@ def test_copy_back_continues_after_a_kill_between_its_two_pods(move):
     assert move.verdict()["reasons"] == []  # no helper was created twice
 
 
-def test_relay_of_k3s_is_switched_while_the_app_still_ends(move):
+def test_relay_of_k3s_is_switched_before_the_app_stops(move):
     move.run("advance")
     journal = ReadOnlyJournal(move.operator.state)
     rows = {row.name.partition(":")[0]: row for row in journal.rows(journal.transitions("app/notes")[1].id)}
-    assert rows["scale-to-0"].sent_at <= rows["activate-relay"].sent_at < rows["scale-to-0"].done_at
+    assert (rows["scale-to-0"].sent_at - rows["select-only-relays"].sent_at).total_seconds() > 2  # Traefik can take that long
     assert writes_of(move) == ("target", 0, 0)
 
 

@@ -19,7 +19,7 @@ def test_relay_leaves_the_services_of_an_app_whose_start_outlasts_the_wait(tmp_p
         said = operator.run_command("advance", "app", APP, "--to", "protected", "-y").err
     assert "✔ scale-up:target" not in said
     assert "✔ undo-stand-by-relay:target" in said
-    assert "New connections failed after waiting 30s (connection-wait)" in said
+    assert "That is over connection-wait (30s): requests may have failed" in said
 
 
 def test_restored_selector_is_not_taken_for_a_rollback_by_hand(tmp_path):

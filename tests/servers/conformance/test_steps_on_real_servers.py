@@ -32,7 +32,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.hooks import Hooks
-from portkey_migrate.moves.engine.transition_runner import TransitionRunner, _batch_of, _joins
+from portkey_migrate.moves.engine.transition_runner import TransitionRunner, _batch_of
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.recipes import stop_and_start
@@ -72,7 +72,8 @@ def forward_recipe(app: App, inventory: AppInventory) -> Recipe:
     recipe = stop_and_start.forward(app, inventory)
     states = list(recipe)
     items = [item for state in states[: states.index("started") + 1] for item in recipe[state]]
-    return {"prepared": [without_required_checks(item) for item in items if isinstance(item, Step) and item.kind not in LEFT_OUT]}
+    left_out = (*LEFT_OUT, "settle", "restore-selector")  # these two have no undo
+    return {"prepared": [without_required_checks(item) for item in items if isinstance(item, Step) and item.kind not in left_out]}
 
 
 def rollback_recipe(app: App, inventory: AppInventory) -> Recipe:
@@ -250,7 +251,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
         assert isinstance(step, Step)
         if step.kind == "scale" and step.name.startswith("scale-to-0:target"):
             create_deployment(engine_run.clients["target"])  # the staged sync would create it; the quota blocks its Pod
-        batch = takewhile(lambda later: _batch_of(step) and _joins(later, _batch_of(step)), items[row.n :])  # they are sent together with this step
+        batch = takewhile(lambda later: _batch_of(step) and _batch_of(later) == _batch_of(step), items[row.n :])  # they are sent together
         for sent in (step, *batch):
             states.setdefault(sent.name, engine_run.state_of(sent.ref(engine_run.context(forward))))
 
@@ -260,7 +261,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
     assert kinds == {
         "namespace", "fence", "secret", "retain", "volume", "claim", "scale", "relay-priority",
         "entrance-namespace", "entrance-authority", "entrance-secret", "entrance-service", "entrance-detour", "entrance-deployment",
-        "to-service", "relay-secret", "relay", "close-to", "activate-relay", "stand-by-relay",
+        "to-service", "relay-secret", "relay", "close-to", "activate-relay", "select-only-relays", "stand-by-relay",
     }  # fmt: skip
 
     counts = {side: len(created_by_migrate(engine_run.all_objects(side))) for side in sides}

@@ -17,7 +17,7 @@ def outage(seconds: float, limit: float) -> str:
 def waited(seconds: float, limit: float) -> str:
     """What new connections felt of a downtime. Nothing measures them, and an app needs a moment to answer all that have waited."""
     if seconds > limit:
-        return f"New connections failed after waiting {duration(limit)} (connection-wait)"
+        return f"That is over connection-wait ({duration(limit)}): requests may have failed"
     return f"New connections waited up to about {outage(seconds, limit)}"
 
 

@@ -39,8 +39,8 @@ NAMES = (
     "copy that cannot fit its limit is begun",
     "paired devices not counted",
     "USB device not given to the new node",
-    "K3s left open beside its relay",
-    "Talos left open in a rollback",
+    "Talos opened beside its relay",
+    "K3s left leading back in a rollback",
     "app without data stopped without relay",
 )
 ROWS: dict[str, Row] = {}

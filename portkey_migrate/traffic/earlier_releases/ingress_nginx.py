@@ -70,6 +70,7 @@ class ProxyService(OnSource):
     """Creates a Service without a selector on the source. It represents the target's ingress."""
 
     kind = "proxy-service"
+    name_format = "proxy-service:source/{namespace}"  # also for Traefik
     object_kind = "Service"
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -115,7 +116,7 @@ class ProbeIngress(Step):
     """Creates Ingresses that test the path before users need it: a redirect with a unique URL on the target, and a path to it on the source."""
 
     kind = "probe"
-    name_format = "{kind}:{side}/{namespace}"
+    name_format = "probe:{side}/{namespace}"  # also for Traefik
     verbs = ("get", "create", "delete")
     object_kind: ClassVar[str] = "Ingress"
     side: Side
@@ -129,12 +130,8 @@ class ProbeIngress(Step):
         common = {"spec.ingressClassName": "nginx", **tls(hosts), EXCLUDE: "true", MADE_BY_FIELD: context.key}
         if self.side == "target":
             # A redirect works without endpoints (facts/ingress-nginx#redirects).
-            annotations = {nginx_annotation("temporal-redirect"): key_url(context.key)}
-            return {
-                **common,
-                **annotations,
-                "spec.rules": [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts],
-            }
+            rules = [rule(host.name, key_path(context.key), "Exact", host.service, host.port) for host in hosts]
+            return {**common, nginx_annotation("temporal-redirect"): key_url(context.key), "spec.rules": rules}
         # The annotations are for all hosts. ingress-nginx answers on both ports, and chooses the app by the Host header of each request.
         first = next((host for host in hosts if host.tls_secret), hosts[0])
         annotations = {nginx_annotation("use-regex"): "true", nginx_annotation("rewrite-target"): "/$1", **_upstream(first)}

@@ -50,6 +50,7 @@ class ProbeMiddleware(ProbeIngress):
     """Creates the Middleware of a probe: on the target a redirect to a unique URL, on the source the removal of a part of the path."""
 
     kind = "traefik-probe-middleware"
+    name_format = "{kind}:{side}/{namespace}"
     object_kind = "Middleware"
 
     def desired(self, observed: Observation, context: Context) -> Fields:

@@ -31,7 +31,7 @@ notify:
 DAY = 86400.0
 APP = ("app", "vaultwarden")
 DEPLOYMENT = Ref("target", "Deployment", "vaultwarden", "vaultwarden")
-CONTAINER = {"name": "vaultwarden", "ports": [{"containerPort": 80}]}
+CONTAINER = {"name": "vaultwarden", "ports": [{"name": "http", "containerPort": 8080}]}
 
 
 @pytest.fixture
@@ -204,6 +204,8 @@ def test_guard_tells_each_finding_once(operator: LabOperator, server: Any) -> No
     assert "vaultwarden has a new image on Talos" in run(operator, "guard")
     assert "A rollback can lose data since" in run(operator, "status", *APP)
 
+    change(operator, DEPLOYMENT, {"spec.replicas": 0})  # a finding that returns is told again
+    operator.wait(60)
     change(operator, Ref("source", "Application", "argocd", "vaultwarden"), {"spec.syncPolicy.automated": {"selfHeal": True}})
     assert "Automatic sync of vaultwarden is on again on K3s" in run(operator, "guard", code=9)
     change(operator, Ref("source", "Namespace", "", "vaultwarden"), {"metadata.labels": {fence_label("vaultwarden"): "open"}})

@@ -217,7 +217,7 @@ def test_guard_tells_each_finding_once(operator: LabOperator, server: Any) -> No
     assert [title.removeprefix("[simulation] ") for title in server.titles] == [
         "vaultwarden does not work since its move",
         "vaultwarden has a new image on Talos",
-        "vaultwarden does not work since its move",  # again, because Argo CD has taken the Service from the relay
+        "vaultwarden does not work since its move",
         "Automatic sync of vaultwarden is on again on K3s",
         "The soak of vaultwarden is over",
         "Pod starts of vaultwarden are allowed again on K3s",

@@ -99,7 +99,10 @@ def _expected(step: Step, context: Context, earlier: Mapping[Ref, list[Change]])
         raise
     except (MigrateError, LookupError, TypeError, ValueError, StopIteration):  # a step may rely on the steps before it
         return None
-    return Expected(change, undo, context.key, shows=is_in_a_cluster and not change.is_noop and not matches(observed.object, change.after))
+    # An object does not show a step that gives it values which it has now, or has after any of the steps before.
+    changes = earlier.get(ref, [])
+    returns = any(matches(_after(observed, changes[:count]).object, change.after) for count in range(len(changes) + 1))
+    return Expected(change, undo, context.key, shows=is_in_a_cluster and not change.is_noop and not returns)
 
 
 def _after(observed: Observation, changes: list[Change]) -> Observation:

@@ -108,8 +108,13 @@ class Traffic:
 
     def after_downtime(self, side: Side) -> list[Item]:
         """When nobody uses the relays any more that have left the Services on `side`, where the app runs."""
-        pause = _pause("source", "end-lead-back", self.inventory.relays, self._settle(side, self._holding))
-        return [*pause, *(EndLeadBack(OTHER_SIDE[side], relay) for relay in self.inventory.relays)]
+        relays = self.inventory.relays
+        items = _pause("source", "end-lead-back", relays, self._settle(side, self._holding))
+        items += [EndLeadBack(OTHER_SIDE[side], relay) for relay in relays]
+        if relays and self.inventory.hosts:  # the way back has hidden an ingress controller that still sends users to the relay
+            check = Check("source-answers-publicly" if side == "source" else "app-answers-publicly")
+            items += [*_pause("source", "asking-again", relays, _RULES_OF_NODES), check]
+        return items
 
     @property
     def _holding(self) -> list[Relay]:

@@ -46,7 +46,8 @@ def test_app_is_down_in_three_of_the_seven_states() -> None:
 def test_each_step_after_prepared_is_undone_or_kept() -> None:
     done = [item.name for state, items in FORWARD.items() if state != "prepared" for item in items if isinstance(item, Step)]
     undone = [item.step.name for item in BACK["prepared"] if isinstance(item, Undo)]
-    without_a_trace = [f"{step}:source/vaultwarden/vaultwarden" for step in ("settle-before-end-lead-back", "end-lead-back")]
+    way_back = ("settle-before-end-lead-back", "end-lead-back", "settle-before-asking-again")
+    without_a_trace = [f"{step}:source/vaultwarden/vaultwarden" for step in way_back]
     assert sorted(set(done) - set(undone)) == sorted([*KEPT, *without_a_trace])
 
 
@@ -125,6 +126,7 @@ def test_rollback_before_the_switchover_does_not_use_the_target() -> None:
         "source-answers-publicly",
         "undo-safety-backup:source/vaultwarden",
         "undo-pause-sync:source/vaultwarden",
+        "source-answers-publicly",
         "names-lead-to-the-app",
     ]
 

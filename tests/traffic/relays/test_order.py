@@ -244,7 +244,7 @@ def test_a_downtime_does_not_wait_for_dns_caches_but_the_way_back_does():
         end = next(n for n, item in enumerate(sequence) if stored_items.effect_of(item).startswith("serves:"))
         within, after = (sum(item.seconds for item in part if isinstance(item, Settle)) for part in (sequence[:end], sequence[end:]))
         assert within <= 3.5
-        assert after == 3 + time_to_live
+        assert after == 3 + time_to_live + 1  # the last second is for kube-proxy, before the app is asked again
 
 
 @pytest.mark.parametrize("method", METHODS)

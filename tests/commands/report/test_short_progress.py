@@ -175,12 +175,12 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
 @pytest.mark.parametrize(
     ("seconds", "wait", "said"),
     [
-        (7.0, 30.0, ["New connections waited up to about 7s (limit 30s)"]),
-        (31.0, 30.0, ["That is over connection-wait (30s): requests may have failed"]),
-        (7.0, 0.0, []),
+        (7.0, 30.0, ["is up again after 7s; requests waited that long"]),
+        (31.0, 30.0, ["is up again after 31s", "That is over connection-wait (30s): requests may have failed"]),
+        (7.0, 0.0, ["is up again after 7s"]),
     ],
 )
 def test_end_of_a_downtime_says_what_new_connections_felt(seconds, wait, said):
     lines = ShortProgress(UTC).lines({"event": "up", "subject": APP, "for": seconds, "wait": wait})
-    assert [line.partition("  ")[2] for line in lines[1:]] == said
+    assert [line.partition("  ")[2] for line in lines] == said
     assert max(map(len, lines)) <= 80

@@ -144,8 +144,13 @@ class ShortProgress:
 
     def _on_up(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
         subject.down = ""
-        waited = [f"▏ {subject.name}  {words.waited(float(event['for']), event['wait'])}"] if event.get("wait") else []
-        return [*self._finished(subject), f"▏ {subject.name}  is up again after {words.outage(float(event['for']), subject.limit)}", *waited]
+        seconds, wait = float(event["for"]), event.get("wait")
+        lines = [f"is up again after {words.outage(seconds, subject.limit)}"]
+        if wait and seconds > wait:
+            lines.append(words.waited(seconds, wait))
+        elif wait:
+            lines[0] += "; requests waited that long"
+        return [*self._finished(subject), *(f"▏ {subject.name}  {line}" for line in lines)]
 
     # ---- lines ----
 

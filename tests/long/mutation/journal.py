@@ -159,8 +159,8 @@ MUTATIONS = [
     Mutation(
         "change computed again on resume",
         compute_change_again,
-        LabRun(rollback_at="routed", kill_point=f"after {SCALE}"),
-        DOWN,
+        LabRun(rollback_at="routed", kill_point=f"after {PAUSE_SYNC}"),  # a stop would take its original replicas from the inventory
+        DIFFERS,
         guards=(Removal("the recorded change and undo can be overwritten", overwrite_recorded_change),),
     ),
     Mutation("request sent before it is recorded", record_after_request, LabRun(rollback_at="routed", kill_point=f"after {SCALE}"), DOWN),

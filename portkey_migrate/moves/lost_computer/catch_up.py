@@ -131,6 +131,9 @@ class _Item:
     def change(self) -> Change | None:
         return self.expected.change if self.expected is not None else self.ahead.row.change if self.ahead.row is not None else None
 
+    def has_object_of(self, other: _Item) -> bool:
+        return self.change is not None and other.change is not None and self.change.ref == other.change.ref
+
 
 @dataclass
 class CatchUp:
@@ -365,8 +368,10 @@ class CatchUp:
     def _was_verified(self, n: int) -> bool:
         """Whether a later step shows that the lost computer has seen this one take effect. Starts and stops are sent together."""
         item, later = self._items[n], self._items[n + 1 : self._last + 1]
-        is_changed_again = item.change is not None and any(other.change is not None and other.change.ref == item.change.ref for other in later)
-        return is_changed_again or (bool(later) and not item.effect.startswith(("starts:", "stops:")) and item.found != "before")
+        # The rest of its transition may have given the object its original values back, which no object shows.
+        rest = (other for other in self._items[self._last + 1 :] if other.ahead.state == item.ahead.state)
+        may_be_done = item.found != "before" or any(item.has_object_of(other) and other.expected and not other.expected.shows for other in rest)
+        return any(map(item.has_object_of, later)) or (bool(later) and not item.effect.startswith(("starts:", "stops:")) and may_be_done)
 
     def _record_passed(self, transition: Transition, row: Row, item: _Item, *, is_resumed: bool, is_verified: bool) -> None:
         step, expected = item.ahead.item, item.expected

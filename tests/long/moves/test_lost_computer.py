@@ -142,6 +142,16 @@ def test_wrong_passphrase_is_refused_before_the_wait_and_the_next_command_keeps_
     assert "Waiting" in team.restore()
 
 
+def test_selector_that_was_changed_and_restored_is_not_changed_again(team):
+    team.kill_after("advance", "copy-last:source/notes")
+    team.lose_computer()
+    service = team.world().store.get("source", "Service", "notes", "notes")
+    team.restore()
+    team.run("advance", *NOTES, "-y")
+    assert team.world().store.get("source", "Service", "notes", "notes") == service
+    team.assert_served_by("target")
+
+
 def test_old_backup_is_refused_and_restores_the_move_if_no_cluster_has_a_copy(team):
     file = str(team.operator.folder / "journal.age")
     team.run("state", "backup", file, *team.passphrase)

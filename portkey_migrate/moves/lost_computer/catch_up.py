@@ -131,9 +131,6 @@ class _Item:
     def change(self) -> Change | None:
         return self.expected.change if self.expected is not None else self.ahead.row.change if self.ahead.row is not None else None
 
-    def has_object_of(self, other: _Item) -> bool:
-        return self.change is not None and other.change is not None and self.change.ref == other.change.ref
-
 
 @dataclass
 class CatchUp:
@@ -168,7 +165,7 @@ class CatchUp:
         self._known = [row for _, row in self._subjects.started_rows(subject, life.rollback_state)]
         self._forecast = self._journal.forecast(self.id_)
         self._items = [self._look_at(ahead) for ahead in items_ahead(self._subjects, subject)]
-        self._last = max((n for n, item in enumerate(self._items) if item.was_sent), default=-1)
+        self._last = self._last_sent()
         side, rolls_back = self._decide() if self._method.outage_states else (None, False)
         can_return = "source" in self._context.identity and life.prepared in self._subjects.lifecycle(subject).states  # an adopted app cannot
         self._receiving = self._claims_that_receive() if can_return and side != "source" and self._has_sent(_OPENS_TALOS) else set()
@@ -198,6 +195,17 @@ class CatchUp:
         is_partial = found == "elsewhere" and observed.object is not None and (step.repeats or step.effect == "starts:target")
         is_of_others = step.shared and bool(self._context.migration.other_users(expected.change.ref, step.name))
         return _Item(ahead, expected, found, was_sent=expected.shows and (found == "after" or is_partial) and not is_of_others)
+
+    def _last_sent(self) -> int:
+        """A step that takes an earlier one back shows only in that the earlier one, which was passed, has left no change."""
+        last = max((n for n, item in enumerate(self._items) if item.was_sent), default=-1)
+        gone = [(item.change.ref, item.change.before) for item in self._items[: last + 1] if item.change is not None and item.found == "before"]
+        for n, item in enumerate(self._items[last + 1 :], last + 1):
+            if item.change is not None and (item.change.ref, item.change.after) in gone:
+                last = n
+            elif item.change is None or not item.change.is_noop:
+                break
+        return last
 
     def _read(self, ref: Ref) -> Observation | None:
         """None: its cluster does not answer, or has no such kind."""
@@ -368,10 +376,8 @@ class CatchUp:
     def _was_verified(self, n: int) -> bool:
         """Whether a later step shows that the lost computer has seen this one take effect. Starts and stops are sent together."""
         item, later = self._items[n], self._items[n + 1 : self._last + 1]
-        # The rest of its transition may have given the object its original values back, which no object shows.
-        rest = (other for other in self._items[self._last + 1 :] if other.ahead.state == item.ahead.state)
-        may_be_done = item.found != "before" or any(item.has_object_of(other) and other.expected and not other.expected.shows for other in rest)
-        return any(map(item.has_object_of, later)) or (bool(later) and not item.effect.startswith(("starts:", "stops:")) and may_be_done)
+        is_changed_again = item.change is not None and any(other.change is not None and other.change.ref == item.change.ref for other in later)
+        return is_changed_again or (bool(later) and not item.effect.startswith(("starts:", "stops:")) and item.found != "before")
 
     def _record_passed(self, transition: Transition, row: Row, item: _Item, *, is_resumed: bool, is_verified: bool) -> None:
         step, expected = item.ahead.item, item.expected

@@ -274,8 +274,9 @@ def _is_empty(context: Context, namespace: str) -> CheckResult:
     # Kubernetes deletes objects with an owner shortly after their owner.
     being_deleted = [item for item in objects if "deletionTimestamp" in item["metadata"] or item["metadata"].get("ownerReferences")]
     foreign = [_named(item) for item in objects if item not in being_deleted]
-    # For kinds that our role cannot list, the quota shows the number of objects.
-    counted = [f"{used[quota_key(kind)]} {kind}" for kind in contents["forbidden"] if used.get(quota_key(kind), "0") != "0"]
+    # For kinds that our role cannot list, the quota shows the number of objects, including the one that is always there.
+    usual = {kind: "1" for kind, _ in _ALWAYS_THERE}
+    counted = [f"{used[quota_key(kind)]} {kind}" for kind in contents["forbidden"] if used.get(quota_key(kind), "0") not in ("0", usual.get(kind))]
     unseen = [kind for kind in contents["forbidden"] if quota_key(kind) not in used]
     values = {"value": len(objects) + len(counted), "threshold": 0, "cluster": "target"}
     if foreign:

@@ -272,7 +272,7 @@ def test_a_connection_waits_while_no_entrance_runs(site, is_known):
     site.wait_for_status(RELAY, b"503")
     with ThreadPoolExecutor() as threads:
         answer = threads.submit(site.call, site.ports[0], b"text")
-        time.sleep(0.3)
+        time.sleep(0.3)  # lets the first attempt fail, which HAProxy logs only when the connection ends
         site.entrance()
         assert answer.result().endswith(b"text")
 

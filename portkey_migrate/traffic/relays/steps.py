@@ -274,7 +274,11 @@ class LeadBack(OfRelay):
         return None if observed.object is None else self._change().after
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return super().verify(change, context) if change.after else warn(f"{change.ref} cannot be read, so connections that wait for it fail")
+        if not change.after:
+            return warn(f"{change.ref} cannot be read, so connections that wait for it fail")
+        result = super().verify(change, context)
+        wait = context.plan.connection_wait if context.plan is not None and self.relay.services else 0.0
+        return result.changed(values={**result.values, "connection_wait": wait})  # for `history`, because the plan can change
 
     def _change(self) -> Change:
         closed = {**{f"spec.selector.{escape_key(key)}": value for key, value in self.relay.selector.items()}, CLOSED_FIELD: "true"}

@@ -17,6 +17,7 @@ def test_relay_leaves_the_services_of_an_app_whose_start_outlasts_the_wait(tmp_p
         assert operator.run_command("advance", "task", "vm-snapshots", "-y", "--confirm", "portkey").code == 0
         operator.lab.ask("scenario", name="target-never-ready", app=APP)
         said = operator.run_command("advance", "app", APP, "--to", "protected", "-y").err
+        assert operator.run_command("history").out.count("connection-wait") == 1
     assert "✔ scale-up:target" not in said
     assert "✔ undo-stand-by-relay:target" in said
     assert "That is over connection-wait (30s): requests may have failed" in said
@@ -26,6 +27,7 @@ def test_restored_selector_is_not_taken_for_a_rollback_by_hand(tmp_path):
     with moved(tmp_path, to="prepared") as move:
         kill_before_the_start(move)
         assert f"app/{APP} is protected" in move.run("advance")
+        assert move.operator.run_command("history").out.count("Was down") == 1
 
 
 def test_app_that_has_not_started_on_talos_returns_while_talos_is_silent(tmp_path):

@@ -57,10 +57,20 @@ class History(NamedTuple):
                 rows.append(self._refusal(one, latest))
                 continue
             rows.append(self._transition(one.move.transition, latest))
+            rows += [("", "", "", "", text) for text in self._waits(one)]
             if self.subject or wide:
                 rows += [self._row(row, latest) for row in one.move.rows if row.attempt or row.done_at]
         head: list[Block] = [Line(sentence) for sentence in (words.world(self.world), words.untrusted(self.untrusted)) if sentence]
         return [*head, Table(_COLUMNS, tuple(rows))]
+
+    def _waits(self, entry: Any) -> list[str]:
+        """What new connections felt of the downtime that a move has ended. Only a move that let them wait has recorded a limit."""
+        results = (row.result for row in entry.move.rows if row.name.startswith("lead-back:") and row.result is not None)
+        if not (limit := max((result.values.get("connection_wait", 0.0) for result in results), default=0.0)):
+            return []
+        move, moves = entry.move.transition, [one.move.transition for one in self.entries if one.move is not None and one.subject == entry.subject]
+        ended = (one.seconds() for one in outages.outages(moves) if one.until and move.begun < one.until <= (move.ended or one.until))
+        return [f"Was down {duration(seconds)}. {words.waited(seconds, limit)}." for seconds in ended]
 
     def _refusal(self, one: Any, latest: datetime) -> tuple[str, ...]:
         """Checks that ran without a move: they blocked it, or a preflight ran them."""

@@ -58,6 +58,12 @@ def _times(transitions: Sequence[Any]) -> Iterator[tuple[Any, datetime | None, d
             yield move, move.down_from, move.down_to
 
 
+def connection_wait(move: Any, rows: Iterable[Any]) -> float:
+    """The limit in seconds for the connections that have waited for a transition. 0: it has recorded none."""
+    results = (row.result for row in rows if row.transition == move.id and row.name.startswith("lead-back:") and row.result is not None)
+    return max((float(result.values.get("connection_wait", 0)) for result in results), default=0.0)
+
+
 def is_commit(move: Any) -> bool:
     """Whether a transition gives an app that runs on Talos to GitOps. It changes no route, and begins no outage."""
     return (move.direction, move.reaches) == ("forward", "committed")

@@ -54,10 +54,10 @@ def _after_rollback(failed: Mapping[str, Any], why: str, tz: tzinfo | None, *, o
     )
 
 
-def ended_downtime(transitions: Sequence[Any], rollback: Any, limit: float) -> str:
+def ended_downtime(transitions: Sequence[Any], rollback: Any, limit: float, wait: float = 0.0) -> str:
     """` Was down 31s (limit 3m). Up again.`; "" if the move has failed before its downtime. That of an earlier move does not count."""
     seconds = sum(outage.seconds() for outage in outages.outages(transitions) if outage.until is not None and outage.until >= rollback.begun)
-    return f" Was down {words.outage(seconds, limit)}. Up again." if seconds else ""
+    return f" Was down {words.outage(seconds, limit)}.{f' {words.waited(seconds, wait)}.' if wait else ''} Up again." if seconds else ""
 
 
 def _while_down(failed: Mapping[str, Any], why: str, tz: tzinfo | None) -> FailureSummary | None:

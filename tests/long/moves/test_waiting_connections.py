@@ -18,6 +18,7 @@ def test_relay_leaves_the_services_of_an_app_whose_start_outlasts_the_wait(tmp_p
         operator.lab.ask("scenario", name="target-never-ready", app=APP)
         said = operator.run_command("advance", "app", APP, "--to", "protected", "-y").err
         assert operator.run_command("history").out.count("connection-wait") == 1
+        assert "connection-wait" in operator.run_command("report").out
     assert "✔ scale-up:target" not in said
     assert "✔ undo-stand-by-relay:target" in said
     assert "That is over connection-wait (30s): requests may have failed" in said

@@ -65,8 +65,7 @@ class History(NamedTuple):
 
     def _waits(self, entry: Any) -> list[str]:
         """What new connections felt of the downtime that a move has ended. Only a move that let them wait has recorded a limit."""
-        results = (row.result for row in entry.move.rows if row.name.startswith("lead-back:") and row.result is not None)
-        if not (limit := max((result.values.get("connection_wait", 0.0) for result in results), default=0.0)):
+        if not (limit := outages.connection_wait(entry.move.transition, entry.move.rows)):
             return []
         move, moves = entry.move.transition, [one.move.transition for one in self.entries if one.move is not None and one.subject == entry.subject]
         ended = (one.seconds() for one in outages.outages(moves) if one.until and move.begun < one.until <= (move.ended or one.until))

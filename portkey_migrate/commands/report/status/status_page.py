@@ -263,7 +263,7 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
     if moving is None and known.last is not None and known.last.by_itself and known.past is not None:
         from portkey_migrate.commands.report import failures
 
-        down = failures.ended_downtime(known.moves(), known.last, one.budget)
+        down = failures.ended_downtime(known.moves(), known.last, one.budget, outages.connection_wait(known.last, known.past.rows))
         return f"{failures.rolled_back(one.subject, known.past.rows, known.last, now, tz)}{down}"
     return ""
 

@@ -170,6 +170,8 @@ def test_pod_that_the_policy_keeps_out_was_admitted_at_no_time(outsider):
 
 def test_no_port_that_migrate_opens_answers_a_guest(journey, stage, ports_before, guest):
     for cluster in journey.case.clusters:
+        if not stage.routes_on_talos:  # the port of the detour ends with its namespace
+            wait_for("the end of the entrance", lambda cluster=cluster: not cluster.get("/api/v1/namespaces/pm-entrance"))
         opened = {port: owner for port, owner in open_ports(cluster).items() if port not in ports_before[cluster]}
         assert ENTRANCE in opened.values() if stage.routes_on_talos else opened == {}
         for url in (f"{scheme}://stock.home.arpa:{port}/" for port in opened for scheme in ("http", "https")):

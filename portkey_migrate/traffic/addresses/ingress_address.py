@@ -207,7 +207,7 @@ def _preparation(task: Task) -> list[Item]:
 
 def move_address(task: Task, inventory: None) -> Recipe:
     checks = [Check("k3s-serves-nothing"), Check("ingress-address-can-move")]
-    question = Confirm("The address of the ingress moves from K3s to Talos. All apps are not available for some seconds. Continue?")
+    question = Confirm("The address of the ingress, which all apps share, moves from K3s to Talos. Continue?")
     return {"done": [*checks, question, *_preparation(task), ReleaseAddress(), TakeAddress(), Check("apps-answer-at-the-ingress-address")]}
 
 

@@ -14,8 +14,10 @@ from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.fence_policy import TEMPLATES
+from portkey_migrate.apps.storage import longhorn
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.core.cluster.computed_once import computed_once
+from portkey_migrate.core.cluster.context import is_node_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.selectors import node_labels, selects_node
 from portkey_migrate.core.cluster.workloads import node_folders
@@ -26,7 +28,6 @@ Object = Mapping[str, Any]
 #: The keys below `leave-behind` in phases/migration.yaml.
 CLAIMS, VOLUMES, HOST_PATHS, NFS, CEPH = "claims", "volumes", "host-paths", "nfs", "ceph"
 _CEPH_DAEMONS = ("rook-ceph-osd", "rook-ceph-mon")  # values of the label `app`
-_LONGHORN = "driver.longhorn.io"
 #: Claims with a second copy: of a trial restore, and the clone, the restore and the cache of VolSync. Their volumes can outlast them.
 _COPIES = re.compile(r"pm-trial-.*|volsync-.*-(src|dest|cache)")
 #: Folders of the platform, with all below them. What Longhorn and Rook keep in theirs is found by their volumes and daemons.
@@ -83,6 +84,7 @@ class Data(NamedTuple):
     machines: frozenset[str]  # all machines if the objects do not say which one has it
     volume: str = ""  # its PersistentVolume on K3s
     user: str = ""  # of a folder of a node: "KIND namespace/name" of the workload or the Pod that mounts it
+    replicas: frozenset[str] | None = None  # only of a Longhorn volume: the Ready machines that are known to have a healthy replica
 
 
 class _PodOwner(NamedTuple):
@@ -136,18 +138,21 @@ class MachineData:
             claim = f"{reference.get('namespace')}/{reference.get('name')}"
             if not machines:
                 continue
+            replicas = self._healthy_replicas(volume)
             if name in claims or value_at(volume, "status.phase") == "Bound":
-                yield Data(CLAIMS, claim, f"claim {claim}{place}", machines, name)
+                yield Data(CLAIMS, claim, f"claim {claim}{place}", machines, name, replicas=replicas)
             else:
-                yield Data(VOLUMES, name, f"volume {name}{place}" + (f", whose claim {claim} was deleted" if reference else ""), machines, name)
+                what = f"volume {name}{place}" + (f", whose claim {claim} was deleted" if reference else "")
+                yield Data(VOLUMES, name, what, machines, name, replicas=replicas)
 
     def _place_of(self, volume: Object) -> tuple[str, frozenset[str]]:
         """How a PersistentVolume is stored, and on which machines of K3s."""
         driver = str(value_at(volume, "spec.csi.driver") or "")
         if share := share_of(volume):
             return f" on NFS ({self._server_text(share)})", self.nfs_machines(share)
-        if driver == _LONGHORN:
-            return " on Longhorn", self._replica_machines(str(volume["metadata"]["name"]))
+        if driver == longhorn.DRIVER:
+            replicas = longhorn.replicas_of(volume, self.cluster.list(self.side, "Replica"))
+            return " on Longhorn", frozenset(str(value_at(replica, "spec.nodeID")) for replica in replicas) or frozenset(self._nodes)
         if driver.endswith(".csi.ceph.com"):
             return " on Ceph", self.ceph_machines()
         if value_at(volume, "spec.local") or value_at(volume, "spec.hostPath"):
@@ -159,9 +164,11 @@ class MachineData:
         """The machines on which Rook runs the OSDs of Ceph."""
         return frozenset().union(*(owner.machines for owner in self._own_owners if owner.labels.get("app") == _CEPH_DAEMONS[0]))
 
-    def _replica_machines(self, volume: str) -> frozenset[str]:
-        replicas = [replica for replica in self.cluster.list(self.side, "Replica") if value_at(replica, "spec.volumeName") == volume]
-        return frozenset(str(value_at(replica, "spec.nodeID")) for replica in replicas) or frozenset(self._nodes)
+    def _healthy_replicas(self, volume: Object) -> frozenset[str] | None:
+        if value_at(volume, "spec.csi.driver") != longhorn.DRIVER:
+            return None
+        machines = longhorn.healthy_machines(longhorn.replicas_of(volume, self.cluster.list(self.side, "Replica")))
+        return frozenset(name for name, node in self._nodes.items() if name in machines and is_node_ready(node))
 
     # ---- what Pods mount directly ----
 

@@ -1,0 +1,30 @@
+"""Which replicas of a Longhorn volume have all its data (facts/longhorn#healthy-replicas)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from portkey_migrate.apps.assignment.objects import Object
+from portkey_migrate.core.model import value_at
+
+DRIVER = "driver.longhorn.io"
+
+
+def replicas_of(volume: Object, replicas: Iterable[Object]) -> list[Object]:
+    """Those of a PersistentVolume. One that was made by hand, for example after a restore, can have another name than Longhorn's volume."""
+    name = value_at(volume, "spec.csi.volumeHandle") or volume["metadata"]["name"]
+    return [replica for replica in replicas if value_at(replica, "spec.volumeName") == name]
+
+
+def healthy_machines(replicas: Sequence[Object]) -> set[str]:
+    """The machines with a healthy one of a volume's replicas. While one of them runs, a stopped one can miss writes."""
+    running = [replica for replica in replicas if value_at(replica, "status.currentState") == "running"]
+    return {str(value_at(replica, "spec.nodeID")) for replica in running or replicas if _is_healthy(replica)}
+
+
+def _is_healthy(replica: Object) -> bool:
+    spec = replica["spec"]
+    is_complete = spec.get("healthyAt") and not spec.get("failedAt") and spec.get("active", True)
+    has_recovered = not spec.get("lastFailedAt") or spec.get("lastHealthyAt", "") > spec["lastFailedAt"]  # both are in UTC
+    is_lost = "deletionTimestamp" in replica["metadata"] or value_at(replica, "status.currentState") in ("error", "unknown")
+    return bool(is_complete and has_recovered and not is_lost)

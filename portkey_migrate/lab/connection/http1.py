@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from http import HTTPStatus
+from http.client import responses
 
 _END = b"\r\n\r\n"
 
@@ -51,13 +51,6 @@ def _take_body(data: bytes, headers: Mapping[str, str]) -> tuple[bytes, bytes] |
     return body, data
 
 
-def reason(status: int) -> str:
-    try:
-        return HTTPStatus(status).phrase
-    except ValueError:
-        return "Unknown"
-
-
 def answer(status: int, headers: Mapping[str, str], body: bytes, phrase: str = "") -> bytes:
     """`phrase`: replaces the usual reason phrase. Proxmox puts its error messages there."""
     return _head(status, {**headers, "Content-Length": str(len(body))}, phrase) + body
@@ -74,5 +67,8 @@ def chunk(data: bytes) -> bytes:
 
 
 def _head(status: int, headers: Mapping[str, str], phrase: str = "") -> bytes:
-    lines = [f"HTTP/1.1 {status} {' '.join(phrase.split()) or reason(status)}", *(f"{name}: {value}" for name, value in headers.items())]
+    lines = [
+        f"HTTP/1.1 {status} {' '.join(phrase.split()) or responses.get(status, 'Unknown')}",
+        *(f"{name}: {value}" for name, value in headers.items()),
+    ]
     return "\r\n".join(lines).encode("latin-1") + _END

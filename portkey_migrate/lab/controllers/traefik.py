@@ -8,6 +8,7 @@ facts/traefik#forwarding-to-another-cluster, facts/traefik#entry-points, facts/t
 
 from __future__ import annotations
 
+import ast
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -25,7 +26,8 @@ if TYPE_CHECKING:
 #: `(matcher, value)`, or an operator with its operands: `("&&", a, b)`, `("||", a, b)`, `("!", a)`.
 Rule = tuple[Any, ...]
 
-_TOKEN = re.compile(r"\s*(?:(&&|\|\||!|\(|\))|(\w+)\(\s*(?:`([^`]*)`|\"([^\"]*)\")\s*\))")
+_TOKEN = re.compile(r"""`([^`]*)`|"([^"]*)"|&&|\|\||[!\n'#~,]|\b(?:and|or)\b""")
+_IN_PYTHON = {"&&": " and ", "||": " or ", "!": "~", "\n": " "}
 #: Whether a value matches a host and a path. PathPrefix compares characters, so `/a` also matches `/ab`.
 _MATCHERS: dict[str, Callable[[str, str, str], bool]] = {
     "Host": lambda value, host, _: value.lower() == host.lower(),
@@ -41,52 +43,25 @@ class RuleError(ValueError):
 
 
 def parse_rule(text: str) -> Rule:
-    tokens = _tokens(text)
-    rule = _either(tokens)
-    if tokens:
-        raise RuleError(f"unexpected {tokens[0]} in the rule {text}")
-    return rule
+    """With other spellings of its operators and strings, a rule has Python's syntax. What only Python accepts becomes an invalid `?`."""
+    in_python = _TOKEN.sub(lambda token: repr(token[token.lastindex]) if token.lastindex else _IN_PYTHON.get(token[0], "?"), text)
+    try:
+        return _rule(ast.parse(in_python.strip(), mode="eval").body)
+    except SyntaxError:
+        raise RuleError(f"cannot read the rule {text}") from None
 
 
-def _tokens(text: str) -> list[Any]:
-    out: list[Any] = []
-    position = 0
-    while text[position:].strip():
-        match = _TOKEN.match(text, position)
-        if match is None:
-            raise RuleError(f"cannot read the rule {text} from {text[position:]}")
-        operator, matcher, value, quoted = match.groups()
-        if matcher and matcher not in _MATCHERS:
-            raise NotImplementedError(f"the lab does not simulate the matcher {matcher} of the rule {text}")
-        out.append(operator or (matcher, value if value is not None else quoted))
-        position = match.end()
-    return out
-
-
-def _either(tokens: list[Any]) -> Rule:
-    return _joined(tokens, "||", lambda rest: _joined(rest, "&&", _single))
-
-
-def _joined(tokens: list[Any], operator: str, operand: Callable[[list[Any]], Rule]) -> Rule:
-    rule = operand(tokens)
-    while tokens and tokens[0] == operator:
-        tokens.pop(0)
-        rule = (operator, rule, operand(tokens))
-    return rule
-
-
-def _single(tokens: list[Any]) -> Rule:
-    first = tokens.pop(0) if tokens else ""
-    if first == "!":
-        return ("!", _single(tokens))
-    if first == "(":
-        rule = _either(tokens)
-        if not tokens or tokens.pop(0) != ")":
-            raise RuleError("a parenthesis is not closed")
-        return rule
-    if not isinstance(first, tuple):
-        raise RuleError(f"a matcher is missing before {first or 'the end'}")
-    return first
+def _rule(node: ast.expr) -> Rule:
+    match node:
+        case ast.BoolOp(op=operator, values=operands):
+            return ("||" if isinstance(operator, ast.Or) else "&&", *map(_rule, operands))
+        case ast.UnaryOp(op=ast.Invert(), operand=operand):
+            return ("!", _rule(operand))
+        case ast.Call(func=ast.Name(id=matcher), args=[ast.Constant(value=str() as value)]):
+            if matcher not in _MATCHERS:
+                raise NotImplementedError(f"the lab does not simulate the matcher {matcher}(`{value}`)")
+            return matcher, value
+    raise SyntaxError
 
 
 def rule_matches(rule: Rule, host: str, path: str) -> bool:

@@ -227,16 +227,8 @@ class Users:
 
     def _without_answer(self, names: Iterable[str], start: float, end: float) -> list[tuple[float, float]]:
         """The times in which at least one of these clients would have got no answer."""
-        intervals = sorted((max(one.start, start), min(one.end, end)) for name in names for one in self.series[name] if one.answered_by == "none")
-        out: list[tuple[float, float]] = []
-        for low, high in intervals:
-            if high <= low:
-                continue
-            if out and low <= out[-1][1]:
-                out[-1] = (out[-1][0], max(out[-1][1], high))
-            else:
-                out.append((low, high))
-        return out
+        intervals = ((max(one.start, start), min(one.end, end)) for name in names for one in self.series[name] if one.answered_by == "none")
+        return list(union(intervals))
 
 
 class UserObserver(Controller):

@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
+from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError, parse
 from portkey_migrate.lab.storage.ceph import Image, Snapshot, ceph
 from portkey_migrate.lab.storage.records import count, minus
 from portkey_migrate.lab.world import Simulation
@@ -21,36 +22,12 @@ from portkey_migrate.lab.world import Simulation
 Result = dict[str, Any]
 EPERM, ENOENT, EACCES, EEXIST, EINVAL = 1, 2, 13, 17, 22
 _HOUR = 3600.0
-#: The options that take a value.
-_OPTIONS_WITH_VALUE = frozenset({
-    "--format", "--client-mount-timeout", "--rados-osd-op-timeout", "--rados-mon-op-timeout", "--connect-timeout", "--from-snap",
-    "-p", "--pool", "--id", "-n", "--name", "--keyring", "-c", "--conf", "--cluster", "-m", "-f",
-})  # fmt: skip
-_FLAGS = frozenset({"--no-progress", "--whole-object", "--all", "--pretty-format"})
-
-
-class UsageError(Exception):
-    pass
-
-
-def _parse_arguments(argv: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    words: list[str] = []
-    options: dict[str, str] = {}
-    rest = list(argv[1:])
-    while rest:
-        word = rest.pop(0)
-        name, equals, value = word.partition("=")
-        if not word.startswith("-"):
-            words.append(word)
-        elif name in _OPTIONS_WITH_VALUE:
-            if not equals and not rest:
-                raise UsageError(f"the required argument for option '{name}' is missing")
-            options[name] = value if equals else rest.pop(0)
-        elif word in _FLAGS:
-            options[word] = "true"
-        else:
-            raise UsageError(f"unrecognised option '{word}'")
-    return words, options
+_OPTIONS = {
+    **dict.fromkeys(("client-mount-timeout", "rados-osd-op-timeout", "rados-mon-op-timeout", "connect-timeout"), VALUE),
+    **dict.fromkeys(("format", "from-snap", "pool", "id", "name", "keyring", "conf", "cluster", "mon-host"), VALUE),
+    **dict.fromkeys(("no-progress", "whole-object", "all", "pretty-format"), FLAG),
+}
+_SHORT = {"p": "pool", "n": "name", "c": "conf", "m": "mon-host", "f": "format"}
 
 
 def _result(world: Simulation, code: int, stdout: str = "", stderr: str = "") -> Result:
@@ -69,7 +46,7 @@ def _record_write(world: Simulation, verb: str, kind: str, name: str, *, changed
 def changes(world: Simulation, argv: Sequence[str]) -> bool:
     """Whether a command changes something and so gets faults and crash points. Removing a blocklist entry that does not exist does not."""
     try:
-        words, _ = _parse_arguments(argv)
+        words = parse(argv[1:], _OPTIONS, _SHORT).words
     except UsageError:
         return False
     if argv[0] == "rbd":
@@ -83,27 +60,28 @@ def changes(world: Simulation, argv: Sequence[str]) -> bool:
 
 def rbd(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     try:
-        words, options = _parse_arguments(argv)
+        options = parse(argv[1:], _OPTIONS, _SHORT)
     except UsageError as error:
         return _result(world, EPERM, "", f"rbd: {error}\n")
+    words = options.words
     pair = " ".join(words[:2])
     command, rest = (_COMMANDS[pair], words[2:]) if pair in _COMMANDS else (_COMMANDS.get(words[0]) if words else None, words[1:])
     if command is None:
         return _result(world, EPERM, "", f"rbd: error parsing command '{' '.join(words)}'; rbd help lists the commands\n")
     if not rest:
         return _result(world, EINVAL, "", "rbd: image name was not specified\n")
-    if "--format" in options and command in (_snap_create, _snap_rm, _rollback):
+    if options.get("format") and command in (_snap_create, _snap_rm, _rollback):
         return _result(world, EPERM, "", "rbd: unrecognised option '--format'\n")
     image, snap = _find_image(world, rest[0], options)
     result = None if image is None else command(world, image, snap, options)
     return result or _missing(world, rest[0], "[]" if command is _diff else "")
 
 
-def _find_image(world: Simulation, spec: str, options: dict[str, str]) -> tuple[Image | None, str]:
+def _find_image(world: Simulation, spec: str, options: Arguments) -> tuple[Image | None, str]:
     """POOL/IMAGE[@SNAP] → the image and the snapshot's name."""
     path, _, snap = spec.partition("@")
     pool, slash, name = path.rpartition("/")
-    return ceph(world).images.get((pool if slash else options.get("--pool", options.get("-p", "rbd")), name)), snap
+    return ceph(world).images.get((pool if slash else options.get("pool", "rbd"), name)), snap
 
 
 def _missing(world: Simulation, name: str, stdout: str) -> Result:
@@ -116,17 +94,17 @@ def _format_time(t: float) -> str:
     return datetime.fromtimestamp(t, UTC).strftime("%a %b %e %H:%M:%S %Y")
 
 
-def _output(world: Simulation, options: dict[str, str], data: Any, text: str) -> Result:
-    return _result(world, 0, json.dumps(data, separators=(",", ":")) if options.get("--format") == "json" else text)
+def _output(world: Simulation, options: Arguments, data: Any, text: str) -> Result:
+    return _result(world, 0, json.dumps(data, separators=(",", ":")) if options.get("format") == "json" else text)
 
 
-def _status(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
+def _status(world: Simulation, image: Image, snap: str, options: Arguments) -> Result:
     watchers = [{"address": one.address, "client": one.number, "cookie": one.cookie} for one in ceph(world).watchers(world, image)]
     lines = [f"\twatcher={one['address']} client.{one['client']} cookie={one['cookie']}" for one in watchers]
     return _output(world, options, {"watchers": watchers}, "Watchers:\n" + "\n".join(lines) + "\n" if lines else "Watchers: none\n")
 
 
-def _info(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result | None:
+def _info(world: Simulation, image: Image, snap: str, options: Arguments) -> Result | None:
     if snap and not _snapshot(image, snap):
         return None
     data: dict[str, Any] = {
@@ -155,7 +133,7 @@ def _snapshot(image: Image, name: str) -> Snapshot | None:
     return next((one for one in image.snapshots if one.name == name), None)
 
 
-def _snap_ls(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
+def _snap_ls(world: Simulation, image: Image, snap: str, options: Arguments) -> Result:
     snapshots = [
         {"id": one.id, "name": one.name, "size": image.size, "protected": "false", "timestamp": _format_time(one.t)} for one in image.snapshots
     ]
@@ -163,7 +141,7 @@ def _snap_ls(world: Simulation, image: Image, snap: str, options: dict[str, str]
     return _output(world, options, snapshots, head + "".join(f"{one['id']}  {one['name']}  {one['size']}  {one['timestamp']}\n" for one in snapshots))
 
 
-def _snap_create(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
+def _snap_create(world: Simulation, image: Image, snap: str, options: Arguments) -> Result:
     if not snap:
         return _result(world, EINVAL, "", "rbd: snapshot name was not specified\n")
     if _snapshot(image, snap) is not None:
@@ -174,7 +152,7 @@ def _snap_create(world: Simulation, image: Image, snap: str, options: dict[str, 
     return _result(world, 0, "", "Creating snap: 100% complete...done.\n")
 
 
-def _snap_rm(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result:
+def _snap_rm(world: Simulation, image: Image, snap: str, options: Arguments) -> Result:
     snapshot = _snapshot(image, snap)
     if snapshot is None:
         return _result(world, ENOENT, "", "Removing snap: 0% complete...failed.\nrbd: failed to remove snapshot: (2) No such file or directory\n")
@@ -183,7 +161,7 @@ def _snap_rm(world: Simulation, image: Image, snap: str, options: dict[str, str]
     return _result(world, 0, "", "Removing snap: 100% complete...done.\n")
 
 
-def _rollback(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result | None:
+def _rollback(world: Simulation, image: Image, snap: str, options: Arguments) -> Result | None:
     """Succeeds even while a client writes, without a warning (facts/ceph#snapshots-and-rollbacks)."""
     snapshot = _snapshot(image, snap)
     if snapshot is None:
@@ -193,9 +171,9 @@ def _rollback(world: Simulation, image: Image, snap: str, options: dict[str, str
     return _result(world, 0)
 
 
-def _diff(world: Simulation, image: Image, snap: str, options: dict[str, str]) -> Result | None:
+def _diff(world: Simulation, image: Image, snap: str, options: Arguments) -> Result | None:
     """The extents written since a snapshot: one of 4 KiB for each record. A failing command prints `[]` too."""
-    since = options.get("--from-snap", "")
+    since = options.get("from-snap")
     snapshot = _snapshot(image, since)
     if since and snapshot is None:
         return None
@@ -205,7 +183,7 @@ def _diff(world: Simulation, image: Image, snap: str, options: dict[str, str]) -
 
 
 #: A command returns None if it cannot open the snapshot.
-_COMMANDS: dict[str, Callable[[Simulation, Image, str, dict[str, str]], Result | None]] = {
+_COMMANDS: dict[str, Callable[[Simulation, Image, str, Arguments], Result | None]] = {
     "status": _status,
     "info": _info,
     "snap ls": _snap_ls,
@@ -223,22 +201,23 @@ _COMMANDS: dict[str, Callable[[Simulation, Image, str, dict[str, str]], Result |
 def ceph_command(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     """`ceph osd blocklist ls|add|rm`."""
     try:
-        words, options = _parse_arguments(argv)
+        options = parse(argv[1:], _OPTIONS, _SHORT)
     except UsageError as error:
         return _result(world, EINVAL, "", f"{error}\n")
+    words = options.words
     if words[:2] == ["osd", "blocklist"] and len(words) > 2:  # noqa: PLR2004 (osd blocklist VERB)
         return _blocklist(world, words[2], words[3:], options)
     return _result(world, EINVAL, "", f"no valid command found; invalid command: {' '.join(words)}\nError EINVAL: invalid command\n")
 
 
-def _blocklist(world: Simulation, verb: str, rest: list[str], options: dict[str, str]) -> Result:  # noqa: PLR0911 (one answer each)
+def _blocklist(world: Simulation, verb: str, rest: list[str], options: Arguments) -> Result:  # noqa: PLR0911 (one answer each)
     cluster = ceph(world)
     if verb == "ls":
         entries = [
             {"addr": address, "until": datetime.fromtimestamp(until, UTC).isoformat()}
             for address, until in cluster.blocked_addresses(world.now).items()
         ]
-        if options.get("--format") == "json" or options.get("-f") == "json":
+        if options.get("format") == "json":
             return _result(world, 0, f"\n{json.dumps(entries)}" + ("[]" if entries else ""), f"listed {len(entries)} entries\n")
         return _result(world, 0, "".join(f"{one['addr']} {one['until']}\n" for one in entries), f"listed {len(entries)} entries\n")
     if not rest or not _is_address(rest[0]):

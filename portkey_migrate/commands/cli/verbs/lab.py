@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 
 import click
@@ -99,15 +100,8 @@ def down() -> None:
 
 def seconds(text: str) -> float:
     """Seconds of a duration such as `90s`, `15m`, `1h30m` or `7d`."""
-    total, number = 0.0, ""
-    for letter in text.strip():
-        if letter.isdigit() or letter == ".":
-            number += letter
-        elif letter in UNITS and number:
-            total, number = total + float(number) * UNITS[letter], ""
-        else:
-            break
-    else:
-        if not number and total:
-            return total
+    parts = re.findall(r"(\d+\.?\d*|\.\d+)([smhd])", text)
+    total = sum(float(number) * UNITS[unit] for number, unit in parts)
+    if total and "".join(number + unit for number, unit in parts) == text.strip():
+        return total
     raise Usage(f"{text!r} is not a duration", why="a duration is a number and a unit: 90s, 15m, 48h, 7d", hint="migrate lab wait 7d")

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, items_at, key_of, new_or_old
 from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.storage.volumes import DRIVER, claims, image_of, volume_of
+from portkey_migrate.lab.storage.volumes import DRIVER, claims, image_of, volume_of, volume_users
 from portkey_migrate.lab.world import Simulation
 
 # ---- reports of nodes ----
@@ -36,19 +36,13 @@ class VolumeReports(Controller):
         node = self.get(world, "Node", "", key[0])
         if node is None or (self.cluster, key[0]) in environment_of(world).silent_nodes:
             return None  # the node wakes it when it continues
-        used, volumes = self._volumes_of_pods(world, key[0]), [one for one in self.list(world, "PersistentVolume") if "csi" in one["spec"]]
+        used, volumes = set(volume_users(world, self.cluster, key[0])), [one for one in self.list(world, "PersistentVolume") if "csi" in one["spec"]]
         mapped = {one["metadata"]["name"] for one in volumes if (image := image_of(world, one)) and (self.cluster, key[0]) in image.clients}
         names = sorted(unique_name(one) for one in volumes if one["metadata"]["name"] in used | mapped)
         if names != list(items_at(node, "status", "volumesInUse")):
             others = {key: value for key, value in node["status"].items() if key != "volumesInUse"}
             self.replace(world, {**node, "status": {**others, **({"volumesInUse": names} if names else {})}})
         return next_report(self.cluster, key[0], now) if mapped - used else None
-
-    def _volumes_of_pods(self, world: Simulation, node: str) -> set[str]:
-        pods = [pod for pod in self.list(world, "Pod") if pod["spec"].get("nodeName") == node]
-        running = [pod for pod in pods if pod.get("status", {}).get("phase") not in ("Succeeded", "Failed")]
-        volumes = (volume_of(world, self.cluster, pod["metadata"]["namespace"], claim) for pod in running for claim in claims(pod))
-        return {one["metadata"]["name"] for one in volumes if one is not None}
 
 
 def unique_name(volume: Object) -> str:
@@ -134,36 +128,22 @@ class Attachments(Controller):
 
     def _handle_attachment(self, world: Simulation, now: float, attachment: Object) -> float | None:
         name, node, volume = attachment["metadata"]["name"], attachment["spec"]["nodeName"], _volume_name(attachment)
-        used = self._usage(world, node, volume)
-        if not attachment["status"].get("attached") and used:
+        users = volume_users(world, self.cluster, node).get(volume, [])
+        if not attachment["status"].get("attached") and users:
             if now < self.attach_at.get(name, 0.0):
                 return self.attach_at[name]
             self.replace(world, {**attachment, "status": {"attached": True}})
             return None
-        if used == "running":
+        if any(map(is_active, users)):
             return None
         silent = environment_of(world).silent_nodes.get((self.cluster, node))
         if silent is not None:
             if now < silent + _FORCED_DETACH_AFTER:
                 return silent + _FORCED_DETACH_AFTER
-        elif used or is_in_use(self.get(world, "Node", "", node), self.get(world, "PersistentVolume", "", volume)):
+        elif users or is_in_use(self.get(world, "Node", "", node), self.get(world, "PersistentVolume", "", volume)):
             return None
         self.delete(world, attachment)
         return None
-
-    def _usage(self, world: Simulation, node: str, volume: str) -> str:
-        """`running`, `ending` or "": a Terminating Pod uses its volume until it is gone."""
-        usage = ""
-        for pod in self.list(world, "Pod"):
-            if pod["spec"].get("nodeName") != node or pod.get("status", {}).get("phase") in ("Succeeded", "Failed"):
-                continue
-            for claim in claims(pod):
-                mounted = volume_of(world, self.cluster, pod["metadata"]["namespace"], claim)
-                if mounted is not None and mounted["metadata"]["name"] == volume:
-                    if is_active(pod):
-                        return "running"
-                    usage = "ending"
-        return usage
 
 
 def attachment_name(node: str, volume: str) -> str:

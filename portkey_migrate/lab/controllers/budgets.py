@@ -97,6 +97,5 @@ class Quotas(Controller):
             return None
         hard = quota["spec"].get("hard", {})
         status: Object = {"hard": dict(hard), "used": used_amounts(world.store, self.cluster, quota)}
-        if status != quota.get("status"):
-            self.replace(world, {**quota, "status": status})
+        self.set_status(world, quota, status)
         return None

@@ -85,6 +85,15 @@ class Controller:
         except AlreadyExistsError:
             return None
 
+    def create_owned(self, world: Simulation, owner: Object, kind: str, metadata: Object, **fields: Any) -> Object | None:
+        """Creates an object in the namespace of its controlling owner."""
+        owned = {**metadata, "namespace": owner["metadata"]["namespace"], "ownerReferences": [owner_reference(owner)]}
+        return self.create(world, kind, {"metadata": owned, **fields})
+
+    def set_status(self, world: Simulation, obj: Object, status: Object) -> None:
+        if status != obj.get("status"):
+            self.replace(world, {**obj, "status": status})
+
     def patch(self, world: Simulation, obj: Object, patch: Mapping[str, Any]) -> Object:
         metadata = obj["metadata"]
         return world.store.patch(self.cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"], patch, self.by)

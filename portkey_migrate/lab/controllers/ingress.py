@@ -13,18 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import (
-    Controller,
-    Key,
-    Object,
-    is_active,
-    is_ready,
-    items_at,
-    key_of,
-    labels_match,
-    new_or_old,
-    owner_reference,
-)
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, items_at, key_of, labels_match, new_or_old
 from portkey_migrate.lab.environment import environment_of
 
 if TYPE_CHECKING:
@@ -75,8 +64,8 @@ class EndpointSlices(Controller):
         if current is None:
             suffix = hashlib.sha256(f"{world.seed}:{self.cluster}:{key}".encode()).hexdigest()[:5]
             labels = {SERVICE: key[1], _MANAGED: "endpointslice-controller.k8s.io"}
-            metadata = {"name": f"{key[1]}-{suffix}", "namespace": key[0], "labels": labels, "ownerReferences": [owner_reference(service)]}
-            self.create(world, "EndpointSlice", {"metadata": metadata, "addressType": "IPv4", "endpoints": endpoints, "ports": ports})
+            metadata = {"name": f"{key[1]}-{suffix}", "labels": labels}
+            self.create_owned(world, service, "EndpointSlice", metadata, addressType="IPv4", endpoints=endpoints, ports=ports)
         elif current.get("endpoints") != endpoints or current.get("ports") != ports:
             self.replace(world, {**current, "endpoints": endpoints, "ports": ports})
         return None
@@ -206,7 +195,7 @@ class IngressController(Controller):
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         obj = new_or_old(old, new)
-        if kind == "Ingress" and old is not None and new is not None and _configuration(old) == _configuration(new):
+        if kind == "Ingress" and old is not None and new is not None and settings_of(old) == settings_of(new):
             return  # its own status: nothing to load
         if kind == "Secret" and obj.get("type") != "kubernetes.io/tls":
             return
@@ -261,10 +250,7 @@ class IngressController(Controller):
         ingresses.sort(key=lambda one: (one["metadata"]["creationTimestamp"], one["metadata"]["namespace"], one["metadata"]["name"]))
         for one in ingresses:
             for tls in one["spec"].get("tls", ()):
-                secret = self.get(world, "Secret", one["metadata"]["namespace"], tls.get("secretName", ""))
-                if secret is not None and secret.get("data", {}).get("tls.crt"):
-                    for name in tls.get("hosts", ()):
-                        certificates.setdefault(name, secret["data"]["tls.crt"])
+                self._add_certificate(world, one, tls.get("secretName", ""), tls.get("hosts", ()), certificates)
             for rule in one["spec"].get("rules", ()):
                 locations = hosts.setdefault(rule.get("host", ""), [])
                 for path in items_at(rule, "http", "paths"):
@@ -272,6 +258,12 @@ class IngressController(Controller):
                     if all(location.path != other.path or location.exact != other.exact for other in locations):
                         locations.append(location)
         return Configuration({host: tuple(_in_matching_order(locations)) for host, locations in hosts.items()}, certificates)
+
+    def _add_certificate(self, world: Simulation, obj: Object, secret_name: str, names: Iterable[str], certificates: dict[str, str]) -> None:
+        secret = self.get(world, "Secret", obj["metadata"]["namespace"], secret_name)
+        if secret is not None and secret.get("data", {}).get("tls.crt"):
+            for name in names:
+                certificates.setdefault(name, secret["data"]["tls.crt"])
 
     def _location(self, world: Simulation, ingress: Object, path: Object, host: str) -> Location:
         annotations = ingress["metadata"].get("annotations", {})
@@ -290,7 +282,7 @@ class IngressController(Controller):
         )
 
 
-def _configuration(ingress: Object) -> tuple[object, object]:
+def settings_of(ingress: Object) -> tuple[object, object]:
     return ingress["spec"], ingress["metadata"].get("annotations")
 
 

@@ -13,18 +13,7 @@ from cronsim import CronSim
 
 from portkey_migrate.lab.api.admission import next_pod, refusal
 from portkey_migrate.lab.controllers import secrets
-from portkey_migrate.lab.controllers.controller import (
-    Controller,
-    Key,
-    Object,
-    ended,
-    is_active,
-    is_ready,
-    key_of,
-    new_or_old,
-    owner_name,
-    owner_reference,
-)
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, ended, is_active, is_ready, key_of, new_or_old, owner_name
 from portkey_migrate.lab.gitops.argocd_sync import TRACKING
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.world import Simulation
@@ -89,9 +78,8 @@ class CronJobs(Controller):
         """Starts a Job for a time of the schedule, or now."""
         template, metadata = cronjob["spec"]["jobTemplate"], cronjob["metadata"]
         labels = dict(template["spec"]["template"]["metadata"].get("labels", {}))
-        job_metadata = {"name": f"{metadata['name']}-{int((due or world.now) // 60)}", "namespace": metadata["namespace"], "labels": labels}
-        job = {"metadata": {**job_metadata, "ownerReferences": [owner_reference(cronjob)]}, "spec": {"backoffLimit": 6, **template["spec"]}}
-        self.create(world, "Job", {**job, "status": {}})
+        job_metadata = {"name": f"{metadata['name']}-{int((due or world.now) // 60)}", "labels": labels}
+        self.create_owned(world, cronjob, "Job", job_metadata, spec={"backoffLimit": 6, **template["spec"]}, status={})
 
 
 class Jobs(Controller):
@@ -132,10 +120,8 @@ class Jobs(Controller):
         metadata, template = job["metadata"], job["spec"]["template"]
         suffix = f"{world.rng(f'{self.cluster}/jobs/names').getrandbits(25):05x}"[:5]
         labels = {**template["metadata"].get("labels", {}), "job-name": metadata["name"]}
-        owners = [owner_reference(job)]
-        pod_metadata = {"name": f"{metadata['name']}-{suffix}", "namespace": metadata["namespace"], "labels": labels, "ownerReferences": owners}
         spec = {"terminationGracePeriodSeconds": 30, **template["spec"]}
-        self.create(world, "Pod", {"metadata": pod_metadata, "spec": spec, "status": {"phase": "Pending"}})
+        self.create_owned(world, job, "Pod", {"name": f"{metadata['name']}-{suffix}", "labels": labels}, spec=spec, status={"phase": "Pending"})
 
     def _run(self, world: Simulation, now: float, pod: Object) -> float | None:
         """The program of a Pod takes some time, and then succeeds."""

@@ -30,7 +30,7 @@ from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.folders import folders, nfs, place
-from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, written_folders
+from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, volume_users, written_folders
 from portkey_migrate.lab.world import Simulation
 
 _DEVICE_RETRY = 10.0  # seconds until a program that needs a device looks for it again
@@ -328,12 +328,6 @@ class Mounts:
         """Unmaps a volume, unless another Pod of the node uses it. Its watcher disappears then, and its attachment after the next report."""
         volume = world.store.get(self.cluster, "PersistentVolume", "", name)
         image = image_of(world, volume)
-        if image is None or any(self._uses(world, pod, node, name) for pod in world.store.list(self.cluster, "Pod")):
+        if image is None or name in volume_users(world, self.cluster, node):
             return
         ceph(world).unmap_image(world, (self.cluster, node), image)
-
-    def _uses(self, world: Simulation, pod: Object, node: str, name: str) -> bool:
-        if pod["spec"].get("nodeName") != node or pod.get("status", {}).get("phase") in ("Succeeded", "Failed"):
-            return False
-        volumes = (volume_of(world, self.cluster, pod["metadata"]["namespace"], claim) for claim in claims(pod))
-        return any(one is not None and one["metadata"]["name"] == name for one in volumes)

@@ -10,8 +10,9 @@ import re
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, owner_reference, updated_conditions
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.environment import environment_of
+from portkey_migrate.lab.initial_objects import make, secret_value
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.world import Simulation
@@ -39,10 +40,6 @@ class ExternalSecrets(Controller):
         """The value of a key in the external store; None if it cannot be read yet."""
         return f"{world.canary}-{key}"
 
-    @staticmethod
-    def decoded(value: str) -> str:
-        return base64.b64decode(value).decode()
-
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         external_secret = self.get(world, "ExternalSecret", *key)
         if external_secret is None or not is_active(external_secret):
@@ -59,8 +56,7 @@ class ExternalSecrets(Controller):
         data = {field: base64.b64encode(str(value).encode()).decode() for field, value in sorted(values.items())}
         secret = self.get(world, "Secret", key[0], name)
         if secret is None:
-            metadata = {"name": name, "namespace": key[0], "ownerReferences": [owner_reference(external_secret)]}
-            self.create(world, "Secret", {"metadata": metadata, "type": "Opaque", "data": data})
+            self.create_owned(world, external_secret, "Secret", {"name": name}, type="Opaque", data=data)
         elif secret.get("data") != data and is_active(secret):
             self.replace(world, {**secret, "data": data})
         new_conditions = updated_conditions(
@@ -91,20 +87,13 @@ def run_generator(world: Simulation, cluster: str, pod: Object) -> None:
     answers = request(world, environment.dns.resolve(store["host"]), store["host"], store["users"]["path"]).status in _GOOD
     stored: dict[str, str] = world.parts[GENERATOR_PART]
     for name in part["passwords"]:
-        data = {"password": _generated(world, cluster)}
+        data = {"password": secret_value(world, f"generated-{world.rng(f'{cluster}/secret-generator').getrandbits(64):016x}")}
         if answers:
             data["password"] = stored.setdefault(name, data["password"])
         if world.store.get(cluster, "Secret", namespace, name) is None:
-            secret = {"kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "type": "Opaque", "data": data}
-            world.store.create(cluster, "Secret", with_server_defaults(world, cluster, secret), _BY)
+            make(world, cluster, {"kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "type": "Opaque", "data": data}, _BY)
         else:
             world.store.patch(cluster, "Secret", namespace, name, {"data": data}, _BY)
-
-
-def _generated(world: Simulation, cluster: str) -> str:
-    """In base64. Each Secret's value contains the canary, so that a search for it finds any leak."""
-    number = world.rng(f"{cluster}/secret-generator").getrandbits(64)
-    return base64.b64encode(f"{world.canary}-generated-{number:016x}".encode()).decode()
 
 
 def store_passwords(world: Simulation) -> None:

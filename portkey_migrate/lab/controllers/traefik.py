@@ -188,12 +188,6 @@ class Traefik(IngressController):
         self.routers = tuple(router for _, router in sorted(routers, key=lambda one: (-one[1].priority, one[0])))
         return Configuration({}, certificates)
 
-    def _add_certificate(self, world: Simulation, obj: Object, secret_name: str, names: Iterable[str], certificates: dict[str, str]) -> None:
-        secret = self.get(world, "Secret", obj["metadata"]["namespace"], secret_name)
-        if secret is not None and secret.get("data", {}).get("tls.crt"):
-            for name in names:
-                certificates.setdefault(name, secret["data"]["tls.crt"])
-
     def _routers_of_ingress(self, world: Simulation, ingress: Object) -> Iterator[Router]:
         """A path whose Service is missing, or has no EndpointSlice at all, is ignored."""
         annotations, namespace = ingress["metadata"].get("annotations", {}), ingress["metadata"]["namespace"]

@@ -294,9 +294,8 @@ class VolSync(Controller):
         backups = volsync(world).repository(path).backups
         now = world.now
         name = f"volsync-{key[2]}-dest-{timestamp(now).translate(str.maketrans('', '', '-:TZ'))}"
-        metadata = {"name": name, "namespace": key[1], "ownerReferences": [owner_reference(destination)]}
         spec = {"source": {"persistentVolumeClaimName": _job_name(key)}, "volumeSnapshotClassName": "ceph-block"}
-        snapshot = self.create(world, "VolumeSnapshot", {"metadata": metadata, "spec": spec})
+        snapshot = self.create_owned(world, destination, "VolumeSnapshot", {"name": name}, spec=spec)
         if snapshot is not None:
             self._set_ready(world, snapshot, backups[-1].content if backups else ())
             image = {"apiGroup": "snapshot.storage.k8s.io", "kind": "VolumeSnapshot", "name": name}
@@ -310,8 +309,7 @@ class VolSync(Controller):
         condition = {"type": "Synchronizing", "status": status, "reason": reason, "message": _MESSAGES[reason]}
         new_conditions = updated_conditions(current, condition, time=timestamp(now))
         new_status = {key: value for key, value in {**current.get("status", {}), **fields, "conditions": new_conditions}.items() if value is not None}
-        if new_status != current.get("status"):
-            self.replace(world, {**current, "status": new_status})
+        self.set_status(world, current, new_status)
 
     def _repository_path(self, world: Simulation, key: Key, replication: Object) -> str:
         secret = self.get(world, "Secret", key[1], replication["spec"].get("restic", {}).get("repository", "")) or {}

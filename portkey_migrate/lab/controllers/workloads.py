@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterable
-from typing import Any
 
 from portkey_migrate.lab.api.admission import next_pod, pod_refusal, refusal
 from portkey_migrate.lab.api.fields import with_pod_defaults
@@ -22,7 +21,6 @@ from portkey_migrate.lab.controllers.controller import (
     key_of,
     new_or_old,
     owner_name,
-    owner_reference,
     updated_conditions,
 )
 from portkey_migrate.lab.environment import with_server_defaults
@@ -33,12 +31,11 @@ from portkey_migrate.lab.world import Simulation
 # Deployment → ReplicaSet, with the order of a real rollout and its status.
 
 _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"  # the characters of Kubernetes' hashes
+_PENDING = {"phase": "Pending", "qosClass": "BestEffort"}
 
 
-def template_hash(template: Any) -> str:
-    """The pod-template-hash: an equal template gives the same ReplicaSet."""
-    digest = hashlib.sha256(json.dumps(template, sort_keys=True).encode()).digest()
-    return "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:10])
+def _hash(text: str, length: int) -> str:
+    return "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in hashlib.sha256(text.encode()).digest()[:length])
 
 
 #: Seconds until it looks again whether the old Pods have ended. The real controller is told.
@@ -65,7 +62,7 @@ class Deployments(Controller):
         if deployment is None or not is_active(deployment):
             return None
         replicas = int(deployment["spec"].get("replicas", 1))
-        digest = template_hash(deployment["spec"]["template"])
+        digest = _hash(json.dumps(deployment["spec"]["template"], sort_keys=True), 10)  # an equal template gives the same ReplicaSet
         replicasets = [rs for rs in self.list(world, "ReplicaSet", key[0]) if owner_name(rs, "Deployment") == key[1] and is_active(rs)]
         newest = next((rs for rs in replicasets if rs["metadata"]["labels"].get("pod-template-hash") == digest), None)
         others = [rs for rs in replicasets if rs is not newest]
@@ -101,25 +98,13 @@ class Deployments(Controller):
     def _create_replicaset(self, world: Simulation, deployment: Object, digest: str, replicas: int, revision: int) -> Object | None:
         metadata, template = deployment["metadata"], deployment["spec"]["template"]
         labels = {**template["metadata"].get("labels", {}), "pod-template-hash": digest}
-        return self.create(
-            world,
-            "ReplicaSet",
-            {
-                "metadata": {
-                    "name": f"{metadata['name']}-{digest}",
-                    "namespace": metadata["namespace"],
-                    "labels": labels,
-                    "annotations": {"deployment.kubernetes.io/revision": str(revision)},
-                    "ownerReferences": [owner_reference(deployment)],
-                },
-                "spec": {
-                    "replicas": replicas,
-                    "selector": {"matchLabels": {**deployment["spec"]["selector"]["matchLabels"], "pod-template-hash": digest}},
-                    "template": {**template, "metadata": {**template["metadata"], "labels": labels}},
-                },
-                "status": {"replicas": 0},
-            },
-        )
+        own = {"name": f"{metadata['name']}-{digest}", "labels": labels, "annotations": {"deployment.kubernetes.io/revision": str(revision)}}
+        spec = {
+            "replicas": replicas,
+            "selector": {"matchLabels": {**deployment["spec"]["selector"]["matchLabels"], "pod-template-hash": digest}},
+            "template": {**template, "metadata": {**template["metadata"], "labels": labels}},
+        }
+        return self.create_owned(world, deployment, "ReplicaSet", own, spec=spec, status={"replicas": 0})
 
     def _write_status(self, world: Simulation, now: float, deployment: Object, newest: Object | None, others: list[Object]) -> None:
         replicas, sets = int(deployment["spec"].get("replicas", 1)), [newest, *others] if newest else others
@@ -141,8 +126,7 @@ class Deployments(Controller):
         status["conditions"] = updated_conditions(
             deployment, available, progress, *extra, drop=() if extra else ("ReplicaFailure",), time=timestamp(now)
         )
-        if status != deployment.get("status"):
-            self.replace(world, {**deployment, "status": status})
+        self.set_status(world, deployment, status)
 
 
 # ---- ReplicaSets ----
@@ -207,24 +191,11 @@ class ReplicaSets(Controller):
 
     def _create_pod(self, world: Simulation, rs: Object, key: Key) -> Object | None:
         n = self.pods_created[key] = self.pods_created.get(key, 0) + 1
-        digest = hashlib.sha256(f"{world.seed}:{self.cluster}:{key[0]}/{key[1]}:{n}".encode()).digest()
-        suffix = "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:5])
+        suffix = _hash(f"{world.seed}:{self.cluster}:{key[0]}/{key[1]}:{n}", 5)
         template = rs["spec"]["template"]
-        return self.create(
-            world,
-            "Pod",
-            {
-                "metadata": {
-                    **{part: dict(template["metadata"][part]) for part in ("labels", "annotations") if template["metadata"].get(part)},
-                    "name": f"{key[1]}-{suffix}",
-                    "generateName": f"{key[1]}-",
-                    "namespace": key[0],
-                    "ownerReferences": [owner_reference(rs)],
-                },
-                "spec": with_pod_defaults(template["spec"], alone=True),
-                "status": {"phase": "Pending", "qosClass": "BestEffort"},
-            },
-        )
+        inherited = {part: dict(template["metadata"][part]) for part in ("labels", "annotations") if template["metadata"].get(part)}
+        metadata = {**inherited, "name": f"{key[1]}-{suffix}", "generateName": f"{key[1]}-"}
+        return self.create_owned(world, rs, "Pod", metadata, spec=with_pod_defaults(template["spec"], alone=True), status=_PENDING)
 
     def _write_status(self, world: Simulation, now: float, rs: Object, live: list[Object], refused: str) -> None:
         ready_count = sum(is_ready(pod) for pod in live)
@@ -239,8 +210,7 @@ class ReplicaSets(Controller):
         new_conditions = updated_conditions(rs, *([failure] if refused else ()), drop=() if refused else ("ReplicaFailure",), time=timestamp(now))
         if new_conditions:
             status["conditions"] = new_conditions
-        if status != rs.get("status"):
-            self.replace(world, {**rs, "status": status})
+        self.set_status(world, rs, status)
 
 
 # ---- StatefulSets ----
@@ -270,8 +240,7 @@ class StatefulSets(Controller):
         ready_count = sum(is_ready(one) and is_active(one) for one in pods.values())
         status: Object = {"observedGeneration": statefulset["metadata"]["generation"], "replicas": len(pods)}
         status |= {field: ready_count for field in ("readyReplicas", "availableReplicas", "currentReplicas", "updatedReplicas") if ready_count}
-        if status != statefulset.get("status"):
-            self.replace(world, {**statefulset, "status": status})
+        self.set_status(world, statefulset, status)
         return retry_time
 
     def _step(self, world: Simulation, now: float, statefulset: Object, replicas: int, pods: dict[str, Object]) -> float | None:
@@ -307,15 +276,7 @@ class StatefulSets(Controller):
                 self.create(world, "PersistentVolumeClaim", with_server_defaults(world, self.cluster, obj))
         labels = {**template["metadata"].get("labels", {}), "statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
         spec = {"restartPolicy": "Always", "terminationGracePeriodSeconds": 30, **template["spec"], **({"volumes": volumes} if volumes else {})}
-        return self.create(
-            world,
-            "Pod",
-            {
-                "metadata": {"name": name, "namespace": namespace, "labels": labels, "ownerReferences": [owner_reference(statefulset)]},
-                "spec": spec,
-                "status": {"phase": "Pending", "qosClass": "BestEffort"},
-            },
-        )
+        return self.create_owned(world, statefulset, "Pod", {"name": name, "labels": labels}, spec=spec, status=_PENDING)
 
 
 # ---- DaemonSets ----
@@ -356,15 +317,12 @@ class DaemonSets(Controller):
         ready = sum(is_ready(one) for one in pods.values())
         numbers = {"desiredNumberScheduled": len(nodes), "currentNumberScheduled": len(pods), "numberReady": ready, "numberAvailable": ready}
         status = {"observedGeneration": daemonset["metadata"]["generation"], "updatedNumberScheduled": len(pods), "numberMisscheduled": 0, **numbers}
-        if status != daemonset.get("status"):
-            self.replace(world, {**daemonset, "status": status})
+        self.set_status(world, daemonset, status)
         return now + _RETRY if refused else None
 
     def _create_pod(self, world: Simulation, daemonset: Object, node: str) -> Object | None:
         name, template = daemonset["metadata"]["name"], daemonset["spec"]["template"]
-        digest = hashlib.sha256(f"{daemonset['metadata']['uid']}:{node}:{world.now}".encode()).digest()
-        suffix = "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:5])
-        metadata = {"name": f"{name}-{suffix}", "namespace": daemonset["metadata"]["namespace"], "labels": dict(template["metadata"]["labels"])}
+        suffix = _hash(f"{daemonset['metadata']['uid']}:{node}:{world.now}", 5)
+        metadata = {"name": f"{name}-{suffix}", "labels": dict(template["metadata"]["labels"])}
         spec = {"restartPolicy": "Always", "terminationGracePeriodSeconds": 30, **template["spec"], "nodeName": node}
-        pod = {"metadata": {**metadata, "ownerReferences": [owner_reference(daemonset)]}, "spec": spec, "status": {"phase": "Pending"}}
-        return self.create(world, "Pod", pod)
+        return self.create_owned(world, daemonset, "Pod", metadata, spec=spec, status={"phase": "Pending"})

@@ -7,13 +7,13 @@ facts/flux#helm-releases, facts/flux#labels, facts/flux#patches and facts/platfo
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, NamedTuple, cast
 
 from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.rules import validate, with_defaults
 from portkey_migrate.lab.api.updates import field_paths
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, updated_conditions
 from portkey_migrate.lab.environment import environment_of, with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import overlay
 from portkey_migrate.lab.objects.kinds import KINDS
@@ -49,6 +49,21 @@ def has_mark(obj: Object, name: str, value: str) -> bool:
 def kustomization_of(world: Simulation, cluster: str, app: str) -> Object | None:
     """The Kustomization of an app: the one of its name."""
     return world.store.get(cluster, "Kustomization", NAMESPACE, app)
+
+
+def _to_reconcile(controller: Controller, world: Simulation, obj: Object | None, clean_up: Callable[[Simulation, Object], None]) -> Object | None:
+    """The object with the finalizer of Flux; None if it is suspended or deleted. A suspended one is deleted without a clean-up."""
+    if obj is None:
+        return None
+    finalizers, suspended = obj["metadata"].get("finalizers", []), obj["spec"].get("suspend")
+    if not is_active(obj):
+        if not suspended:
+            clean_up(world, obj)
+        controller.replace(world, {**obj, "metadata": {**obj["metadata"], "finalizers": [one for one in finalizers if one != FINALIZER]}})
+        return None
+    if FINALIZER not in finalizers:
+        obj = controller.patch(world, obj, {"metadata": {"finalizers": [*finalizers, FINALIZER]}})
+    return None if suspended else obj
 
 
 # ---- GitRepositories ----
@@ -100,8 +115,7 @@ class GitRepositories(Controller):
             "conditions": updated_conditions(repository, ready, time=timestamp(now)),
             "observedGeneration": repository["metadata"]["generation"],
         }
-        if status != repository.get("status"):
-            self.replace(world, {**repository, "status": status})
+        self.set_status(world, repository, status)
         return now + seconds(repository["spec"]["interval"])
 
 
@@ -138,19 +152,8 @@ class Kustomizations(Controller):
                     yield key_of(one), world.latency("flux", self.cluster)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        kustomization = self.get(world, "Kustomization", *key)
+        kustomization = _to_reconcile(self, world, self.get(world, "Kustomization", *key), self._prune)
         if kustomization is None:
-            return None
-        finalizers, suspended = kustomization["metadata"].get("finalizers", []), kustomization["spec"].get("suspend")
-        if not is_active(kustomization):
-            if not suspended and kustomization["spec"].get("prune"):
-                self._prune(world, kustomization, _inventory(kustomization))
-            rest = [one for one in finalizers if one != FINALIZER]
-            self.replace(world, {**kustomization, "metadata": {**kustomization["metadata"], "finalizers": rest}})
-            return None
-        if FINALIZER not in finalizers:
-            kustomization = self.patch(world, kustomization, {"metadata": {"finalizers": [*finalizers, FINALIZER]}})
-        if suspended:
             return None
         status: Object = {"observedGeneration": kustomization["metadata"]["generation"]}
         source = cast("GitRepositories", world.controllers[f"{self.cluster}/{GitRepositories.name}"])
@@ -182,7 +185,7 @@ class Kustomizations(Controller):
         spec = kustomization["spec"]
         for dependency in spec.get("dependsOn", ()):
             other = self.get(world, "Kustomization", dependency.get("namespace", NAMESPACE), dependency["name"]) or {}
-            if not any(one["type"] == "Ready" and one["status"] == "True" for one in other.get("status", {}).get("conditions", ())):
+            if not is_ready(other):
                 raise ApplyError(f"dependency '{NAMESPACE}/{dependency['name']}' is not ready")
         manifests = artifact.folders.get(spec["path"].removeprefix("./").rstrip("/"))
         if manifests is None:
@@ -197,8 +200,7 @@ class Kustomizations(Controller):
             desired = {**manifest, "metadata": {**metadata, "labels": {**metadata.get("labels", {}), **labels}}}
             self._apply(world, desired)
             inventory[_id(desired)] = KINDS[desired["kind"]].version
-        if spec.get("prune"):
-            self._prune(world, kustomization, [one for one in _inventory(kustomization) if one not in inventory])
+        self._prune(world, kustomization, inventory)
         return inventory
 
     def _apply(self, world: Simulation, desired: Object) -> None:
@@ -233,10 +235,10 @@ class Kustomizations(Controller):
                 out += field_paths(entry["fieldsV1"])
         return out
 
-    def _prune(self, world: Simulation, kustomization: Object, ids: Iterable[str]) -> None:
-        """Deletes objects that still belong to the Kustomization and are not protected."""
+    def _prune(self, world: Simulation, kustomization: Object, in_git: Collection[str] = ()) -> None:
+        """With `prune`, deletes the other objects that still belong to the Kustomization and are not protected."""
         name = kustomization["metadata"]["name"]
-        for one in ids:
+        for one in [one for one in _inventory(kustomization) if kustomization["spec"].get("prune") and one not in in_git]:
             namespace, object_name, _, kind = one.rsplit("_", 3)
             live = self.get(world, kind, namespace, object_name)
             if live is None or live["metadata"].get("labels", {}).get(f"{GROUP}/name") != name:
@@ -325,19 +327,8 @@ class HelmReleases(Controller):
             yield key_of(new), world.latency("helm", f"{self.cluster}/flux")
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        release = self.get(world, "HelmRelease", *key)
+        release = _to_reconcile(self, world, self.get(world, "HelmRelease", *key), self._uninstall)
         if release is None:
-            return None
-        finalizers, suspended = release["metadata"].get("finalizers", []), release["spec"].get("suspend")
-        if not is_active(release):
-            if not suspended:
-                self._uninstall(world, release)
-            rest = [one for one in finalizers if one != FINALIZER]
-            self.replace(world, {**release, "metadata": {**release["metadata"], "finalizers": rest}})
-            return None
-        if FINALIZER not in finalizers:
-            release = self.patch(world, release, {"metadata": {"finalizers": [*finalizers, FINALIZER]}})
-        if suspended:
             return None
         objects, revisions = self._render(world, release), self._revisions(world, release)
         wanted = release["spec"]["chart"]["spec"]

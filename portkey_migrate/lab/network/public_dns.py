@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, cast
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, new_or_old
+from portkey_migrate.lab.controllers.ingress import settings_of
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -43,7 +44,7 @@ class ExternalDns(Controller):
         obj = new_or_old(old, new)
         if kind == "Pod" and _IMAGE not in obj["spec"]["containers"][0]["image"]:
             return
-        if kind == "Pod" or old is None or new is None or _fields(old) != _fields(new):
+        if kind == "Pod" or old is None or new is None or settings_of(old) != settings_of(new):
             yield ("sync",), _INTERVAL * math.ceil(world.now / _INTERVAL + 0.001) - world.now  # it looks every five minutes
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
@@ -69,7 +70,3 @@ class ExternalDns(Controller):
                     del records[host]
                     zone(world).deleted.append((now, host, self.cluster))
         return None
-
-
-def _fields(ingress: Object) -> tuple[Object, Object | None]:
-    return ingress["spec"], ingress["metadata"].get("annotations")

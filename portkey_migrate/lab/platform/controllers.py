@@ -8,6 +8,7 @@ facts/platform-components#custom-resource-definitions.
 
 from __future__ import annotations
 
+import base64
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator
@@ -160,7 +161,7 @@ class StoredSecrets(ExternalSecrets):
         if key not in store.get("data", {}):
             generated = secret_value(world, f"generated-{world.rng(f'{self.cluster}/generator').getrandbits(64):016x}")
             store = self.patch(world, store, {"data": {key: generated}})
-        return self.decoded(store["data"][key])
+        return base64.b64decode(store["data"][key]).decode()
 
 
 class CertManager(Controller):
@@ -260,8 +261,7 @@ class ServiceLB(Controller):
             own = [address for address in nodes if not any((address, port) in taken for port in ports)]
             taken |= {(address, port) for address in own for port in ports}
             status = {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in own]} if own else {}}
-            if service.get("status") != status:
-                self.replace(world, {**service, "status": status})
+            self.set_status(world, service, status)
         return None
 
 

@@ -47,6 +47,16 @@ def volume_of(world: Simulation, cluster: str, namespace: str, claim: str) -> Ob
     return None if claim_object is None else world.store.get(cluster, "PersistentVolume", "", claim_object["spec"].get("volumeName", ""))
 
 
+def volume_users(world: Simulation, cluster: str, node: str) -> dict[str, list[Object]]:
+    """The Pods of a node by the names of their volumes. A Terminating Pod uses its volumes until it is gone."""
+    users: dict[str, list[Object]] = {}
+    for pod in world.store.list(cluster, "Pod"):
+        if pod["spec"].get("nodeName") == node and pod.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
+            for volume in filter(None, (volume_of(world, cluster, pod["metadata"]["namespace"], claim) for claim in claims(pod))):
+                users.setdefault(volume["metadata"]["name"], []).append(pod)
+    return users
+
+
 def written_folders(world: Simulation, cluster: str, pod: Object) -> Iterator[str]:
     """The folders to which an app's Pod can write, as SERVER:PATH or NODE:PATH. One that copies volumes is no app."""
     if words_of(pod)[0]:

@@ -1,6 +1,6 @@
 """The surroundings of the simulated clusters: Git, DNS, the image registry, the users, and what is broken.
 
-It is the part `environment` of the simulation. It also wakes each controller whose objects have changed.
+It is the part `environment` of the simulation.
 
 Reproduces facts/simplifications#argo-cd, facts/external-dns#wildcards-and-caches and facts/simplifications#network.
 """
@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, cast
 from portkey_migrate.lab.api.rules import with_defaults, with_service_address
 
 if TYPE_CHECKING:
-    from portkey_migrate.lab.controllers.controller import Controller
     from portkey_migrate.lab.controllers.ingress import IngressController
     from portkey_migrate.lab.network.users import Users
     from portkey_migrate.lab.world import Simulation
@@ -79,7 +78,6 @@ class Dns:
 class Environment:
     """Everything in the lab that is not an object of a cluster."""
 
-    world: Simulation
     facts: dict[str, Any]  # the world's YAML file
     users: Users
     git: Git = field(default_factory=Git)
@@ -98,30 +96,10 @@ class Environment:
     contexts: dict[str, str] = field(default_factory=dict)  # context of a kubeconfig that Talos has issued → host of its server
     #: of a lab in which a person works: where its API servers really listen → host of the cluster
     local_addresses: dict[str, str] = field(default_factory=dict)
-    controllers: list[Controller] = field(default_factory=list)
 
     def runs_containers(self, cluster: str, node: str) -> bool:
         """Whether the processes on a node run: it is neither frozen nor off."""
         return (cluster, node) not in self.silent_nodes or self.stopped_nodes.get((cluster, node)) == "kubelet"
-
-    def notify_controllers(self, cluster: str, kind: str, namespace: str, name: str, old: Object | None, new: Object | None) -> None:
-        """Reports a change in a store to the controllers that it concerns, and wakes them when they are due."""
-        for one in self.controllers:
-            if one.cluster == cluster and kind in one.kinds:
-                one.notice(self.world, kind, old, new)
-
-    def add_controller(self, controller: Controller) -> None:
-        """Adds a controller: it receives all later changes, and first every object that exists."""
-        self.controllers.append(controller)
-        self.world.add(controller)
-        for kind in sorted(controller.kinds):
-            for obj in self.world.store.list(controller.cluster, kind):
-                controller.notice(self.world, kind, None, obj)
-
-    def remove_controller(self, name: str) -> None:
-        """Removes a controller. Events that it has planned do nothing then."""
-        self.controllers = [one for one in self.controllers if one.name != name]
-        self.world.remove(name)
 
 
 def environment_of(world: Simulation) -> Environment:

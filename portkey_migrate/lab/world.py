@@ -13,10 +13,12 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import Any, Protocol
 
+from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.controllers.controller import Controller
 from portkey_migrate.lab.faults import FAULTS, Fault, Faults, run_hooks
 from portkey_migrate.lab.latency import RANGES
+from portkey_migrate.lab.network import traffic
 from portkey_migrate.lab.objects.store import Store
 
 #: A Saturday, 14:30 in Berlin: inside the weekend windows of the shipped plan, and never the current date.
@@ -42,7 +44,7 @@ class Simulation:
         self.store.listeners.append(self._on_change)
         self.controllers: dict[str, Controller] = {}
         self._due: dict[str, float] = {}  # controller → time of its next run
-        self.parts: dict[str, Any] = {}  # other parts by name: environment, pods, operator, ceph …; events can name them
+        self.parts: dict[str, Any] = {}  # other parts by name: environment, operator, ceph …; events can name them
         self.tokens: dict[str, dict[str, Any]] = {}
         self.releases: dict[str, str] = {}
         self.hosts: dict[str, str] = {}
@@ -117,8 +119,12 @@ class Simulation:
     # ---- controllers ----
 
     def add(self, controller: Controller) -> None:
+        """Adds a controller: it receives all later changes, and first every object that exists."""
         self.controllers[controller.name] = controller
         self.wake(controller.name, self.now)
+        for kind in sorted(controller.kinds):
+            for obj in self.store.list(controller.cluster, kind):
+                controller.notice(self, kind, None, obj)
 
     def remove(self, name: str) -> None:
         """Removes a controller. Its events that are still planned do nothing."""
@@ -131,6 +137,13 @@ class Simulation:
         if due is None or when < due:
             self._due[name] = when
             self.schedule(when, "reconcile", name, when)
+
+    def end_silence(self, cluster: str) -> None:
+        """The API accepts writes again. Wakes the controllers, which stood still."""
+        self.silent_clusters.discard(cluster)
+        for name in self.controllers:
+            if name.startswith(f"{cluster}/"):
+                self.wake(name, self.now)
 
     def reconcile(self, name: str, when: float) -> None:
         if self._due.get(name) != when:
@@ -150,6 +163,9 @@ class Simulation:
             ):
                 call.note["due"] = True
                 self.schedule(self.now + self.latency("watch-line"), "send_watch_events", call.id)
+        for controller in self.controllers.values():
+            if controller.cluster == cluster and kind in controller.kinds:
+                controller.notice(self, kind, old, new)
 
     # ---- requests in progress ----
 
@@ -195,12 +211,8 @@ class Simulation:
         if call.kind == "api" and call.cluster == "proxmox":
             return self.parts["pve"].handle(call.request)
         if call.kind == "api":
-            from portkey_migrate.lab.api.serve import handle
-
             return handle(self, call.cluster, call.request)
         if call.kind == "fetch":
-            from portkey_migrate.lab.network import traffic
-
             return traffic.fetch(self, call.request["address"], call.request["host"], call.request["path"], call.request.get("port", 443))
         return self._run_command(call, call.request["argv"])
 
@@ -316,18 +328,12 @@ class Simulation:
                 del self.calls[id_]
 
     def pod_answers(self, cluster: str, namespace: str, name: str, port: int, path: str) -> tuple[int, dict[str, str], bytes] | None:
-        """A Pod's answer to an HTTP request, from the part named `pods`; None without one."""
-        pods = self.parts.get("pods")
-        if pods is None:
-            return None
-        answer: tuple[int, dict[str, str], bytes] | None = pods.answers(self, cluster, namespace, name, port, path)
-        return answer
+        """A Pod's answer to an HTTP request. A simulation without an environment runs no containers."""
+        return traffic.pod_answers(self, cluster, namespace, name, port, path) if "environment" in self.parts else None
 
     def kubelet_answers(self, cluster: str, node: str) -> bool:
         """Whether the API server reaches the kubelet of a node."""
         return (cluster, node) not in getattr(self.parts.get("environment"), "silent_nodes", ())
 
     def container_log(self, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
-        """The log of a container, from the part named `pods`; "" without one."""
-        pods = self.parts.get("pods")
-        return str(pods.log(self, cluster, namespace, pod, container, previous=previous)) if pods is not None else ""
+        return traffic.container_log(self, cluster, namespace, pod, container, previous=previous) if "environment" in self.parts else ""

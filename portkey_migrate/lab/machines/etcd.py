@@ -295,7 +295,10 @@ class ControlPlanes:
             world.refused_hosts.add(f"{cluster}.lab")
         works = self.accepts_writes(cluster)
         if works and cluster in world.silent_clusters:
-            self._recover(cluster)
+            world.end_silence(cluster)
+            for outage in self.outages:
+                if outage.cluster == cluster and outage.end is None:
+                    outage.end = world.now
         elif not works and cluster not in world.silent_clusters:
             world.silent_clusters.add(cluster)
             self.outages.append(Outage(cluster, world.now, world.cause, planned))
@@ -308,17 +311,6 @@ class ControlPlanes:
             self.world.parts[self.owners[cluster]].member_removed(member)
         if etcd.next_change is not None:
             self.world.schedule(etcd.next_change, "control_planes.update", cluster)
-
-    def _recover(self, cluster: str) -> None:
-        """Wakes the controllers, which stood still."""
-        world = self.world
-        world.silent_clusters.discard(cluster)
-        for outage in self.outages:
-            if outage.cluster == cluster and outage.end is None:
-                outage.end = world.now
-        for name in world.controllers:
-            if name.startswith(f"{cluster}/"):
-                world.wake(name, world.now)
 
     def holds(self, call: Call) -> bool:
         """Whether a request to a silent cluster cannot be handled now. It is tried again later, fails, or loses its connection."""

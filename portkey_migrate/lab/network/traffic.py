@@ -10,7 +10,6 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, Any, cast
@@ -154,17 +153,9 @@ def pod_answers(world: Simulation, cluster: str, namespace: str, name: str, port
     return 200, {"content-type": "text/html"}, str(page).encode()
 
 
-class Pods:
-    """The part `pods` of the simulation: what Pods return through the API server, answers and logs."""
-
-    def answers(
-        self, world: Simulation, cluster: str, namespace: str, name: str, port: int, path: str
-    ) -> tuple[int, Mapping[str, str], bytes] | None:
-        return pod_answers(world, cluster, namespace, name, port, path)
-
-    def log(self, world: Simulation, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
-        printed = cast("Containers", world.controllers[f"{cluster}/{Containers.name}"]).log(world, namespace, pod, previous=previous)
-        if printed is not None:
-            return printed
-        written = environment_of(world).logs.get((cluster, namespace), f"{container} is starting in {pod}\n")
-        return f"{written}the process has ended\n" if previous else written
+def container_log(world: Simulation, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
+    printed = cast("Containers", world.controllers[f"{cluster}/{Containers.name}"]).log(world, namespace, pod, previous=previous)
+    if printed is not None:
+        return printed
+    written = environment_of(world).logs.get((cluster, namespace), f"{container} is starting in {pod}\n")
+    return f"{written}the process has ended\n" if previous else written

@@ -82,13 +82,12 @@ def prepare(world: Simulation, cluster: str, version: str) -> None:
 
 def create(world: Simulation, cluster: str, authority: str) -> None:
     """The API server runs for the first time. `authority`: its CA, as a kubeconfig contains it."""
-    environment = environment_of(world)
-    environment.authorities[cluster] = authority
+    environment_of(world).authorities[cluster] = authority
     world.tokens[cluster] = {token(world, cluster): ADMINISTRATOR}
     for name in ("default", "kube-system", "kube-public", LEASES):
         make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}}, Writer("kube-apiserver"))
     for kind in CORE:
-        environment.add_controller(kind(cluster))
+        world.add(kind(cluster))
 
 
 def register_node(world: Simulation, cluster: str, node: Registration) -> None:
@@ -140,9 +139,7 @@ def open_addresses(world: Simulation, cluster: str, addresses: Iterable[str]) ->
     if not addresses:
         world.silent_clusters.add(cluster)
     elif cluster in world.silent_clusters:
-        world.silent_clusters.discard(cluster)
-        for name in [name for name in world.controllers if name.startswith(f"{cluster}/")]:
-            world.wake(name, world.now)
+        world.end_silence(cluster)
     for host in [host for host, name in world.hosts.items() if name == cluster]:
         del world.hosts[host]
     world.hosts.update(dict.fromkeys(addresses, cluster))

@@ -339,7 +339,7 @@ class Components(Controller):
                 create_missing(world, self.cluster, definition_of(kind), _BY)
         if not workloads:
             for name in self.running.pop(key[0], ()):
-                environment_of(world).remove_controller(name)
+                world.remove(name)
                 ingress = environment_of(world).ingresses.get(self.cluster)
                 if ingress is not None and ingress.name == name:
                     del environment_of(world).ingresses[self.cluster]
@@ -364,7 +364,7 @@ class Components(Controller):
         for controller in [controller_type(self.cluster) for controller_type in component.controllers]:
             if isinstance(controller, IngressController):
                 environment.ingresses[self.cluster] = controller
-            environment.add_controller(controller)
+            world.add(controller)
             names.append(controller.name)
         self.running[component.chart] = names
 

@@ -37,7 +37,6 @@ from portkey_migrate.lab.machines.nodes import Nodes
 from portkey_migrate.lab.machines.person import ScriptedAnswers
 from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns, Zone
-from portkey_migrate.lab.network.traffic import Pods
 from portkey_migrate.lab.network.users import Callers, HostUsers, UserObserver, Users
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import merge_patch
@@ -164,12 +163,11 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     world = Simulation(seed, str(facts["name"]), start=START - SETTLE_SECONDS)
     world.canary = "canary-" + hashlib.sha256(f"{facts['name']}:{seed}".encode()).hexdigest()[:24]
     users = Users(facts, _clients(facts), START)
-    environment = Environment(world, dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
+    environment = Environment(dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
     environment.git = _git(facts, environment.images)
     operator = facts.get("operator", {})
     world.parts.update(
         environment=environment,
-        pods=Pods(),
         operator=ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {}))),
     )
     world.parts.update(ceph=Ceph(), nfs=Nfs(), folders=Folders(), volsync=VolsyncData(), nodes=Nodes(world))
@@ -183,7 +181,6 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     create_machines(world, facts, INITIAL_WRITER)
     leases = world.parts["leases"] = Leases(environment.silent_nodes)
     world.store.time_dependent["Lease"] = leases.renewed
-    world.store.listeners.append(environment.notify_controllers)
     for cluster, cluster_facts in _clusters_that_exist(world, facts):
         world.store.add_cluster(cluster)
         world.hosts[f"{cluster}.lab"] = cluster
@@ -203,9 +200,9 @@ def build_world(facts: Facts, seed: int) -> Simulation:
             for app, values in facts["apps"].items():
                 _create_objects_outside_git(world, cluster, app, values)
         for kind in (*CONTROLLERS, *([EtcdMembers] if cluster == K3S_CLUSTER else [])):
-            environment.add_controller(kind(cluster))
+            world.add(kind(cluster))
         environment.ingresses[cluster] = ingress = IngressController(cluster)
-        environment.add_controller(ingress)
+        world.add(ingress)
     _deploy_apps(world, facts)
     create_platform_secrets(world, facts)
     world.run_until(START)

@@ -210,7 +210,7 @@ def create_cluster(world: Simulation, cluster: str, cluster_facts: Facts, common
     create_storage(world, cluster, cluster_facts)
     environment = environment_of(world)
     for controller in (*common, *install_products(world, cluster, cluster_facts)):
-        environment.add_controller(controller)
+        world.add(controller)
         if isinstance(controller, IngressController):
             environment.ingresses[cluster] = controller
 

@@ -66,9 +66,8 @@ class _Lab:
         for name in ("default", "kube-system"):
             self.world.store.create("lab", "Namespace", {"metadata": {"name": name}, "status": {"phase": "Active"}}, Writer("world"))
         self.controllers = [make("lab") for make in (Namespaces, GarbageCollector, Protection, Quotas)]
-        self.world.store.listeners.append(self._changed)
         for controller in self.controllers:
-            self.world.add(controller)  # `_changed` reports changes to it, which `environment` does in a complete world
+            self.world.add(controller)
         self.selector = selectors.DefaultSelector()
         self.https_server = HttpsServer(self.world, self.selector)
         self.kubeconfig = folder / "kubeconfig"
@@ -80,11 +79,6 @@ class _Lab:
         self._running = True
         self._thread = threading.Thread(target=self._loop, name="lab")
         self._thread.start()
-
-    def _changed(self, cluster: str, kind: str, namespace: str, name: str, old: Any, new: Any) -> None:
-        for controller in self.controllers:
-            if kind in controller.kinds:
-                controller.notice(self.world, kind, old, new)
 
     def ready(self) -> None:
         """Run a call that another thread has sent."""

@@ -90,14 +90,8 @@ class Lab:
         self.controllers = [make("lab") for make in _CONTROLLERS] if script.controllers else []
         if self.controllers:
             self.world.parts["ceph"] = Ceph()  # the binder reports deleted volumes to it; no volume here has an image
-            self.world.store.listeners.append(self._changed)
             for controller in self.controllers:
-                self.world.add(controller)  # `_changed` reports changes to it, which `environment` does in a complete world
-
-    def _changed(self, cluster: str, kind: str, namespace: str, name: str, old: Any, new: Any) -> None:
-        for controller in self.controllers:
-            if kind in controller.kinds:
-                controller.notice(self.world, kind, old, new)
+                self.world.add(controller)
 
     def send(self, step: Step) -> tuple[int, Any] | Watch:
         path, body = _fill_request(step, self.namespace, self.memory)

@@ -80,7 +80,7 @@ def _handle_resource(world: ApiBackend, cluster: str, request: Request, user: ri
     except Refused as no:
         if request.method in MUTATING and (kind is None or kind.stored):
             name = kind.kind if kind else target.resource
-            world.store.record_unchanged(
+            world.store.record(
                 cluster, name, target.namespace if kind is None or kind.namespaced else "", target.name or _name_in_body(request), by, no.code
             )
         raise
@@ -133,7 +133,7 @@ def _run_verb(world: ApiBackend, cluster: str, request: Request, user: rights.Us
     call = verbs.Call(world, cluster, kind, target, request, by, dry)
     json_response = _MUTATING[verb](call)
     if dry:
-        world.store.record_unchanged(
+        world.store.record(
             cluster, kind.kind, call.namespace, target.name or _name_in_body(request), by._replace(verb=f"{verb} dry-run"), json_response.status
         )
     return json_response

@@ -21,7 +21,6 @@ from portkey_migrate.lab.api.message import (
     Target,
     already_exists,
     bad_request,
-    conflict,
     forbidden,
     invalid,
     invalid_value,
@@ -44,7 +43,7 @@ from portkey_migrate.lab.api.updates import (
     with_replicas,
 )
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
-from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, StaleError, Store, Writer
+from portkey_migrate.lab.objects.store import AlreadyExistsError, Object, Store, Writer
 
 _BODY_LIMIT = 3 * 1024 * 1024
 _SUFFIX_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"
@@ -255,12 +254,7 @@ def _write(call: Call, old: Object, new: Object, metadata: Object, *, as_scale: 
     elif faults:
         raise invalid(kind.kind, kind.group, name, faults)
     new = with_managers(call.store, call.cluster, call.request, call.target.subresource, old, new)
-    try:
-        written = call.store.replace(call.cluster, kind.kind, new, call.by, expect=metadata.get("resourceVersion", ""), dry=call.dry)
-    except StaleError:
-        raise conflict(kind, name) from None
-    except NotFoundError:
-        raise not_found(kind, name) from None
+    written = call.store.replace(call.cluster, kind.kind, new, call.by, dry=call.dry)
     return json_response(200, scale_of(written) if as_scale else written)
 
 

@@ -1,7 +1,6 @@
 """`talosctl`: the commands that talk to a machine, and the options of all commands.
 
-Reproduces facts/talos#output-of-talosctl, facts/talos#the-right-machine, facts/talos#bootstrap-once and
-facts/talos#talosctl-has-the-version-of-the-machines.
+Reproduces facts/talos#output-of-talosctl, facts/talos#the-right-machine and facts/talos#bootstrap-once.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.machine import Machine
-from portkey_migrate.lab.machines.talos import Running
+from portkey_migrate.lab.machines.talos import VERSION, Running
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
 from portkey_migrate.lab.world import Simulation
 
@@ -38,9 +37,10 @@ _LEAVE_INTERVAL, _LEAVE_TIMEOUT = 10.0, 300.0
 
 class Requests(Command):
     def version_(self) -> Result:
-        tag = self.talos.client
-        text = f"\tTag:         {tag}\n\tSHA:         {hashlib.sha256(tag.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
-        head = "Client:\n" + (f"Talos {tag}\n" if self.arguments.on("short") else text + "\tOS/Arch:     linux/amd64\n")
+        text = (
+            f"\tTag:         {VERSION}\n\tSHA:         {hashlib.sha256(VERSION.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
+        )
+        head = "Client:\n" + (f"Talos {VERSION}\n" if self.arguments.on("short") else text + "\tOS/Arch:     linux/amd64\n")
         if self.arguments.on("client"):
             return {"stdout": head}
         if self.arguments.on("insecure"):
@@ -99,19 +99,13 @@ class Requests(Command):
             raise TalosError(rpc_error("NotFound", f'resource "{kind}" is not registered'))
         node = "" if self.arguments.on("insecure") else self.arguments.get("nodes")
         found = resources[kind](one)
-        warning = self._version_warning(node)
         if self.arguments.get("output", "table") != "json":
             rows = [
                 ["NODE", "NAMESPACE", "TYPE", "ID", "VERSION"],
                 *([node, namespace, type_.partition(".")[0], id_, "1"] for namespace, type_, id_, _ in found),
             ]
-            return {"stdout": options.table(rows), "stderr": warning}
-        return {"stdout": "".join(_resource(node, *each) for each in found), "stderr": warning}
-
-    def _version_warning(self, node: str) -> str:
-        server, client = "1.12.3", self.talos.client.removeprefix("v")
-        is_older = [int(part) for part in server.split(".")] < [int(part) for part in client.partition("-")[0].split(".")]
-        return f"WARNING: {node}: server version {server} is older than client version {client}\n" if is_older else ""
+            return {"stdout": options.table(rows)}
+        return {"stdout": "".join(_resource(node, *each) for each in found)}
 
     def _machine_status(self, one: Running) -> list[tuple[str, str, str, Object]]:
         unmet = []

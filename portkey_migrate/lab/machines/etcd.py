@@ -130,21 +130,18 @@ class Cluster:
 
     # ---- membership ----
 
-    def add(self, now: float, name: str, address: str, *, learner: bool = True) -> Member:
-        """Adds a member that has not started yet."""
+    def add(self, now: float, name: str, address: str) -> Member:
+        """Adds a learner that has not started yet."""
         self.settle(now)
-        voters, started = self.voters, sum(one.joined for one in self.voters)
-        if not learner and not (started == len(voters) == 1) and started < (len(voters) + 1) // 2 + 1:
-            raise EtcdError(NOT_STARTED)
-        if self._healthy(now) < len(voters):
+        if self._healthy(now) < len(self.voters):
             raise EtcdError(UNHEALTHY)
         if not self.accepts_writes(now):
             raise EtcdError(TIMED_OUT)
         if any(one.address == address for one in self.members.values()):
             raise EtcdError(SAME_ADDRESS)
-        if learner and any(one.learner for one in self.members.values()):
+        if any(one.learner for one in self.members.values()):
             raise EtcdError(TOO_MANY_LEARNERS)
-        member = self._new_member(name, address, learner=learner)
+        member = self._new_member(name, address, learner=True)
         member.joined = False
         self._plan(now)
         return member
@@ -277,7 +274,6 @@ class ControlPlanes:
         self.world = world
         self.etcd: dict[str, Cluster] = {}  # clusters with etcd members; a single K3s server can use SQLite instead
         self.servers: dict[str, set[str]] = {}  # cluster → nodes whose API server runs
-        self.owners: dict[str, str] = {}  # cluster → the part whose `member_removed(id)` learns that a running member was removed
         self.outages: list[Outage] = []
 
     def accepts_writes(self, cluster: str) -> bool:
@@ -308,7 +304,7 @@ class ControlPlanes:
         etcd.settle(self.world.now)
         expelled, etcd.expelled = etcd.expelled, []
         for member in expelled:
-            self.world.parts[self.owners[cluster]].member_removed(member)
+            self.world.parts["k3s"].member_removed(member)
         if etcd.next_change is not None:
             self.world.schedule(etcd.next_change, "control_planes.update", cluster)
 

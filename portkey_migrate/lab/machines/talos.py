@@ -76,7 +76,6 @@ class Talos:
     """The part `talos` of the simulation."""
 
     world: Simulation
-    client: str = VERSION  # the version of the operator's talosctl
     running: dict[str, Running] = field(default_factory=dict)
     boots: dict[str, int] = field(default_factory=dict)
     clusters: list[Cluster] = field(default_factory=list)

@@ -51,7 +51,7 @@ class AlreadyExistsError(Exception):
 
 
 class StaleError(Exception):
-    """The object has another version or uid than the write expected. `args[0]` is `uid` or `resourceVersion`; `args[1]` is the object."""
+    """The object has another uid than the deletion expected."""
 
 
 class CompactedError(Exception):
@@ -206,15 +206,14 @@ class Store:
             return new
         return self._store(cluster, kind, None, new, by, "create", 201)
 
-    def replace(self, cluster: str, kind: str, obj: Object, by: Writer, *, expect: str = "", dry: bool = False) -> Object:
+    def replace(self, cluster: str, kind: str, obj: Object, by: Writer, *, dry: bool = False) -> Object:
         """Replaces an object. Fields of the server (uid, times, generation) stay, and equal content changes nothing.
 
-        `expect`: the resourceVersion that must be current; "" for any. A deleted object is removed together with its last finalizer. Raises
-        `NotFoundError` and `StaleError`.
+        A deleted object is removed together with its last finalizer. Raises `NotFoundError`.
         """
         metadata = obj["metadata"]
         namespace, name = metadata.get("namespace", ""), metadata["name"]
-        old = self._checked_object(cluster, kind, namespace, name, "", expect)
+        old = self._checked_object(cluster, kind, namespace, name)
         return self._replace(cluster, kind, old, obj, by, "update", dry=dry)
 
     def patch(self, cluster: str, kind: str, namespace: str, name: str, patch: Mapping[str, Any], by: Writer) -> Object:
@@ -266,13 +265,16 @@ class Store:
         if not remains:
             return self._store(cluster, kind, old, None, by, "delete", 200, last=new if marked else None)
         if old == new:
-            self.record_unchanged(cluster, kind, namespace, name, by._replace(verb=by.verb or "delete"), 200)
+            self.record(cluster, kind, namespace, name, by._replace(verb=by.verb or "delete"), 200)
             return old
         return self._store(cluster, kind, old, new, by, "delete", 200)
 
-    def record_unchanged(self, cluster: str, kind: str, namespace: str, name: str, by: Writer, status: int) -> None:
-        """Records a mutating request that changed nothing: it was refused, or the object was already as requested."""
-        self._record(cluster, kind, namespace, name, by, by.verb, status, old=None, new=None)
+    def record(self, cluster: str, kind: str, namespace: str, name: str, by: Writer, status: int, *, changed: bool = False, **more: Any) -> None:
+        """Adds a mutating request to the ledger, also one that was refused or found its object as requested."""
+        if (kind, namespace, name) == ("Lease", *OWN_LEASE):
+            return  # a command that takes it has changed nothing yet
+        place = {"cluster": cluster, "kind": kind, "namespace": namespace, "name": name}
+        self.ledger.append({"t": self.clock.now, **place, **by._asdict(), "changed": changed, "status": status, **more})
 
     def restore(self, cluster: str, objects: Mapping[str, Mapping[tuple[str, str], Object]], by: Writer) -> None:
         """Gives a cluster the objects that it had earlier, by kind. Unlike those of a real etcd, their versions do not go back."""
@@ -292,14 +294,12 @@ class Store:
 
     # ---- private ----
 
-    def _checked_object(self, cluster: str, kind: str, namespace: str, name: str, uid: str = "", expect: str = "") -> Object:
+    def _checked_object(self, cluster: str, kind: str, namespace: str, name: str, uid: str = "") -> Object:
         old = self.get(cluster, kind, namespace, name)
         if old is None:
             raise NotFoundError((kind, namespace, name))
         if uid and old["metadata"]["uid"] != uid:
-            raise StaleError("uid", old)
-        if expect and old["metadata"]["resourceVersion"] != expect:
-            raise StaleError("resourceVersion", old)
+            raise StaleError(old)
         return old
 
     @staticmethod
@@ -334,7 +334,7 @@ class Store:
         new = {**obj, "apiVersion": old["apiVersion"], "kind": kind, "metadata": metadata}
         if old == new:
             if not dry:
-                self.record_unchanged(cluster, kind, old_metadata.get("namespace", ""), old_metadata["name"], by._replace(verb=by.verb or verb), 200)
+                self.record(cluster, kind, old_metadata.get("namespace", ""), old_metadata["name"], by._replace(verb=by.verb or verb), 200)
             return old
         table = KINDS[kind]
         if table.counts:
@@ -382,42 +382,11 @@ class Store:
         self._add_to_history(
             cluster, Event(version, "DELETED" if new is None else "MODIFIED" if old is not None else "ADDED", kind, namespace, name, stored, old)
         )
-        self._record(cluster, kind, namespace, name, by, verb, status, old=old, new=None if new is None else stored)
+        objects = {"before": _without_secrets(kind, old), "after": _without_secrets(kind, None if new is None else stored)} if by.session else {}
+        self.record(cluster, kind, namespace, name, by._replace(verb=by.verb or verb), status, changed=True, **objects)
         for listener in self.listeners:
             listener(cluster, kind, namespace, name, old, None if new is None else stored)
         return stored
-
-    def _record(
-        self,
-        cluster: str,
-        kind: str,
-        namespace: str,
-        name: str,
-        by: Writer,
-        verb: str,
-        status: int,
-        old: Object | None,
-        new: Object | None,
-    ) -> None:
-        if (kind, namespace, name) == ("Lease", *OWN_LEASE):
-            return  # a command that takes it has changed nothing yet
-        line: dict[str, Any] = {
-            "seq": len(self.ledger),
-            "t": self.clock.now,
-            "cluster": cluster,
-            "actor": by.actor,
-            "session": by.session,
-            "token": by.token,
-            "verb": by.verb or verb,
-            "kind": kind,
-            "namespace": namespace,
-            "name": name,
-            "changed": old is not None or new is not None,
-            "status": status,
-        }
-        if line["changed"] and by.session:
-            line["before"], line["after"] = _without_secrets(kind, old), _without_secrets(kind, new)
-        self.ledger.append(line)
 
     def _update_owners(self, cluster: str, key: tuple[str, str, str], old: Object | None, new: Object | None) -> None:
         before = () if old is None else old["metadata"].get("ownerReferences", ())

@@ -5,7 +5,6 @@ Reproduces facts/proxmox#parameters and facts/proxmox#errors.
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -81,7 +80,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint("GET", "/nodes/{node}/status", {}, (), "node_status"),
     Endpoint("GET", _STORAGE + "/{storage}/status", {}, (), "storage_status"),
     Endpoint("GET", _STORAGE + "/{storage}/content", _params("string", "content") | _params("integer", "vmid"), (), "storage_content"),
-    Endpoint("POST", "/nodes/{node}/qemu", {**OPTIONS, "vmid": Param("integer", required=True), "start": Param("boolean")}, (), "create_vm"),
+    Endpoint("POST", "/nodes/{node}/qemu", {**OPTIONS, "vmid": Param("integer", required=True)}, (), "create_vm"),
     Endpoint("DELETE", _VM, _params("boolean", "purge destroy-unreferenced-disks skiplock"), ("VM.Allocate",), "destroy_vm"),
     Endpoint("GET", _VM + "/config", _params("boolean", "current") | _params("string", "snapshot"), ("VM.Audit",), "config"),
     Endpoint("PUT", _VM + "/config", _UPDATE, _CONFIGURE, "update"),
@@ -145,12 +144,8 @@ def parameters_of(endpoint: Endpoint, request: Request, names: Mapping[str, str]
 def _given(request: Request) -> dict[str, list[str]]:
     """All values of each parameter, from the query and the body."""
     given = {name: [value] for name, value in request.query.items()}
-    if request.body and "json" in request.headers.get("content-type", ""):
-        for name, value in json.loads(request.body).items():
-            given[name] = [str(one) for one in value] if isinstance(value, list) else [str(value)]
-    elif request.body:
-        for name, text in parse_qsl(request.body.decode(), keep_blank_values=True):
-            given.setdefault(name, []).append(text)
+    for name, text in parse_qsl(request.body.decode(), keep_blank_values=True):
+        given.setdefault(name, []).append(text)
     return given
 
 

@@ -18,6 +18,7 @@ from typing import Any, cast
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.machines.k3s import restore_disk, save_to_snapshot
 from portkey_migrate.lab.machines.machine import Machine, machines_of
+from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.pve import vms
 from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, Reply, find_endpoint, param_of, parameters_of
 from portkey_migrate.lab.pve.hosts import Reads, Task, Values, usb_devices
@@ -122,9 +123,9 @@ class Pve(Reads):
         vm = Vm(vmid, name, node, Machine(name, "", on=False), lock="create")
         self.vms[vmid] = vm
         self._record(request, "create", "VM", str(vmid), changed=True)
-        return self._start_task(vm, "qmcreate", "finish_creation", (config, parameters.get("start") == "1"), "vm-config", locks="create")
+        return self._start_task(vm, "qmcreate", "finish_creation", (config,), "vm-config", locks="create")
 
-    def finish_creation(self, vm: Vm, config: dict[str, str], start: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
+    def finish_creation(self, vm: Vm, config: dict[str, str]) -> None:
         """Creates the disks. Without room the VM does not exist afterwards."""
         storages = self.hosts[vm.node].storages
         order = boot.split(";") if (boot := config.pop("boot", "").removeprefix("order=")) else []
@@ -139,8 +140,6 @@ class Pve(Reads):
         vm.machine.name = vm.name if vm.name not in machines.machines else f"{vm.name}-{vm.vmid}"
         machines.machines[vm.machine.name] = vm.machine
         vms.connect(vm, storages)
-        if start:
-            self.finish_start(vm)
 
     def _destroy_vm(self, vm: Vm, _: Any, __: Any, request: Request) -> str:
         if vm.config.get("protection") == "1":
@@ -335,12 +334,8 @@ class Pve(Reads):
                 act(self.world, *more)
 
     def _record(self, request: Request, verb: str, kind: str, name: str, *, changed: bool) -> None:
-        ledger = self.world.store.ledger
-        ledger.append({
-            "seq": len(ledger) + 1, "t": self.world.now, "cluster": CLUSTER, "actor": request.actor, "session": request.session,
-            "token": request.headers.get("x-portkey-step", ""), "verb": verb, "kind": kind, "namespace": "", "name": name,
-            "changed": changed, "status": 200,
-        })  # fmt: skip
+        by = Writer(request.actor, request.session, request.headers.get("x-portkey-step", ""), verb)
+        self.world.store.record(CLUSTER, kind, "", name, by, 200, changed=changed)
 
 
 def pve(world: Simulation) -> Pve:

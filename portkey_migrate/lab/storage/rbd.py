@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError, parse
+from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import Image, Snapshot, ceph
 from portkey_migrate.lab.storage.records import count, minus
 from portkey_migrate.lab.world import Simulation
@@ -36,11 +37,7 @@ def _result(world: Simulation, code: int, stdout: str = "", stderr: str = "") ->
 
 def _record_write(world: Simulation, verb: str, kind: str, name: str, *, changed: bool, status: int) -> None:
     """Records a write in the ledger. Ceph has no users, so the writer is the session whose command runs."""
-    ledger = world.store.ledger
-    ledger.append({
-        "seq": len(ledger) + 1, "t": world.now, "cluster": "ceph", "actor": "rbd", "session": world.command_session, "token": "", "verb": verb,
-        "kind": kind, "namespace": "", "name": name, "changed": changed, "status": status,
-    })  # fmt: skip
+    world.store.record("ceph", kind, "", name, Writer("rbd", world.command_session, verb=verb), status, changed=changed)
 
 
 def changes(world: Simulation, argv: Sequence[str]) -> bool:

@@ -178,7 +178,7 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     for cluster, cluster_facts in facts["clusters"].items():
         if cluster_facts.get("pod-security"):
             world.store.pod_security[cluster] = cluster_facts["pod-security"]
-    create_machines(world, facts, INITIAL_WRITER)
+    create_machines(world, facts)
     leases = world.parts["leases"] = Leases(environment.silent_nodes)
     world.store.time_dependent["Lease"] = leases.renewed
     for cluster, cluster_facts in _clusters_that_exist(world, facts):

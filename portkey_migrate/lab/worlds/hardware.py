@@ -13,7 +13,6 @@ from portkey_migrate.lab.machines.k3s import K3sServices
 from portkey_migrate.lab.machines.k3s_commands import K3s
 from portkey_migrate.lab.machines.machine import Disk, Machine, Machines
 from portkey_migrate.lab.machines.talos import TalosIso, TalosSystem
-from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.pve.endpoints import CLUSTER, HOST, TOKEN, USER
 from portkey_migrate.lab.pve.hosts import Host, UsbDevices
 from portkey_migrate.lab.pve.server import Pve
@@ -29,7 +28,7 @@ _CONFIG = {"scsihw": "virtio-scsi-single", "agent": "1", "ostype": "l26", "onboo
 SYSTEMS = (K3s(), TalosSystem(), TalosIso())
 
 
-def create_machines(world: Simulation, facts: Facts, by: Writer) -> None:
+def create_machines(world: Simulation, facts: Facts) -> None:
     """A machine for each node: the VM of its name, or bare metal. K3s runs on those of the source."""
     world.parts.update(machines=Machines(world, SYSTEMS), control_planes=ControlPlanes(world), k3s=K3sServices(world))
     world.parts["usb"] = UsbDevices(world, facts.get("usb") or {})
@@ -110,7 +109,6 @@ def _install_k3s(world: Simulation, facts: Facts) -> None:
     etcd = Cluster(world.rng("k3s/etcd"))
     if has_etcd:
         planes.etcd[k3s_system.CLUSTER] = etcd
-        planes.owners[k3s_system.CLUSTER] = "k3s"
     for name, node in facts["nodes"].items():
         machine, is_server = machines[name], name in servers
         content: dict[str, Any] = {

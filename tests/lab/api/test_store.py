@@ -59,10 +59,8 @@ def test_ledger_keeps_before_and_after_only_for_sessions(store: Store) -> None:
     assert by_tool["after"]["data"]["k"].startswith("sha256:")
 
 
-def test_write_with_an_old_version_or_another_uid_is_rejected(store: Store) -> None:
+def test_deletion_with_another_uid_is_rejected(store: Store) -> None:
     store.create("source", "ConfigMap", configmap("one"), TOOL)
-    with pytest.raises(StaleError):
-        store.replace("source", "ConfigMap", {**configmap("one"), "data": {"a": "2"}}, TOOL, expect="1")
     with pytest.raises(StaleError):
         store.delete("source", "ConfigMap", "a", "one", TOOL, uid="another")
 

@@ -7,7 +7,6 @@ import json
 import pytest
 import yaml
 
-from portkey_migrate.lab.machines.talos import talos_of
 from tests.lab.machines.talos_lab import MACHINES, Shell
 
 
@@ -104,11 +103,3 @@ def test_snapshot_is_written_to_a_private_file(shell: Shell) -> None:
 def test_unknown_options_and_commands_are_refused(shell: Shell) -> None:
     assert shell.error("talosctl", "bootstrap", "--force") == "unknown flag: --force"
     assert shell.error("talosctl", "explode") == 'unknown command "explode" for "talosctl"'
-
-
-def test_newer_client_warns(shell: Shell) -> None:
-    shell.install("metal2")
-    talos_of(shell.world).client = "v1.13.1"
-    assert "\tTag:         v1.13.1\n" in shell.ok("talosctl", "version", "--client")
-    result = shell("talosctl", "get", "machinestatus", *shell.auth("metal2"), "--output", "json")
-    assert "server version 1.12.3 is older than client version 1.13.1" in result["stderr"]

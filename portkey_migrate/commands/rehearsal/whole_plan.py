@@ -10,9 +10,9 @@ from typing import Any
 from portkey_migrate.commands.rehearsal import run
 from portkey_migrate.commands.rehearsal.repeated_advance import advance_phases, states_of
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
-from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import FINISH_TASK, FREE_K3S_DISKS
+from portkey_migrate.lab.verdict.judge import is_fence_of_source
 from portkey_migrate.moves.kinds import NODE
 from portkey_migrate.moves.state_machines.phase import CLOSED, PENDING
 
@@ -71,13 +71,8 @@ def problems(states: Mapping[str, str], phases: Sequence[str], expected: str, le
     others = [name for name in phases if states.get(f"phase/{name}", PENDING) != expected]
     out = [f"these phases are not {expected}: {', '.join(others)}"] if others else []
     if "done" in (states.get(FINISH_TASK), states.get(f"task/{FREE_K3S_DISKS}")):  # each removes what only a rollback needs
-        out += [f"not removed: {name}" for name in left_behind if not _is_fence_of_source(name)]
+        out += [f"not removed: {name}" for name in left_behind if not is_fence_of_source(name)]
     return out
-
-
-def _is_fence_of_source(name: str) -> bool:
-    """Such a fence outlasts the migration, so that a K3s that is still on starts no second copy of the app."""
-    return name.startswith("source/") and name.rpartition("/")[2].startswith(FENCE)
 
 
 def _caused_by_steps(outage: dict[str, Any]) -> float:

@@ -71,6 +71,7 @@ class Response:
     status: int
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
+    reason: str = ""  # replaces the usual reason phrase
 
 
 def encoded(thing: Any) -> bytes:

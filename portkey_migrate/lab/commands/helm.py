@@ -107,9 +107,7 @@ class _Command:
 
     def _revisions(self, namespace: str, name: str = "") -> list[Object]:
         """The Secrets of the releases in a namespace, oldest first."""
-        found = [one for one in self.world.store.list(self.cluster, "Secret", namespace) if one.get("type") == releases.TYPE]
-        found = [one for one in found if name in ("", one["metadata"]["labels"]["name"])]
-        return sorted(found, key=lambda one: (one["metadata"]["labels"]["name"], int(one["metadata"]["labels"]["version"])))
+        return releases.revisions(self.world.store.list(self.cluster, "Secret", namespace), name)
 
     def _latest(self, name: str) -> Object | None:
         return next(iter(self._revisions(self.namespace, name)[-1:]), None)

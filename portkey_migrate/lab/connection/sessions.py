@@ -165,7 +165,7 @@ class ReplyDelivery:
             channel.unread += http1.stream(200, call.response.headers)
         else:
             headers = {**call.response.headers, "Date": formatdate(self.world.now, usegmt=True)}
-            channel.unread += http1.answer(call.response.status, headers, call.response.body, getattr(call.response, "reason", ""))
+            channel.unread += http1.answer(call.response.status, headers, call.response.body, call.response.reason)
             if actor is not None and not (call.mutating or call.aside):
                 record_read(self.world, actor, f"{call.cluster} {call.note['target']}", call.response.body)
         self._notify_readers(session, channel)

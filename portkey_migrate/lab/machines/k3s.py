@@ -23,7 +23,6 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import Any, NamedTuple, cast
 from urllib.parse import urlsplit
 
@@ -50,22 +49,13 @@ _WAITS_FOR_QUORUM = 15.0  # seconds between two looks of a server that starts
 _GIVES_UP_AFTER = 30.0  # seconds after which a server without its member ends: its leases have run out
 
 
-@dataclass
-class SecondCluster:
-    """A server that founded a cluster of its own beside the existing one."""
-
-    machine: str
-    since: float
-    cause: str
-
-
 class K3sServices:
     """The part `k3s` of the simulation: the K3s processes of all machines. A process is known by its number, so that old events do not reach it."""
 
     def __init__(self, world: Simulation) -> None:
         self.world = world
         self.started = 0
-        self.second_clusters: list[SecondCluster] = []
+        self.second_clusters: list[str] = []  # servers that founded a cluster of their own beside the existing one
         self.broken: set[str] = set()  # machines on which every start fails (for scenarios)
 
     # ---- the service ----
@@ -183,7 +173,7 @@ class K3sServices:
         machine, content = self._machine(name)
         if machine.processes.get(NAME) == number:
             content["database"] = {"kind": "etcd", "founded": self.world.now}
-            self.second_clusters.append(SecondCluster(name, self.world.now, self.world.cause))
+            self.second_clusters.append(name)
 
     def fail(self, name: str, number: int) -> None:
         """The process ends with an error. systemd starts it again, unless it was told not to."""

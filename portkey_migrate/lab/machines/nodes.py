@@ -70,7 +70,7 @@ def register(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any
     """Creates the Node and its Lease, unless they exist. `facts`: ip, cpu, memory, and `resources` such as a GPU. `metadata`: labels and more."""
     node = world.store.get(cluster, "Node", "", name)
     if node is None:
-        node = world.store.create(cluster, "Node", _node(world, cluster, name, facts, metadata), by)
+        node = world.store.create(cluster, "Node", new_node(world, cluster, name, facts, metadata), by)
     if world.store.get(cluster, "Lease", LEASES, name) is None:
         owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": node["metadata"]["uid"]}
         lease_metadata = {"name": name, "namespace": LEASES, "ownerReferences": [owner]}
@@ -80,14 +80,15 @@ def register(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any
     return node
 
 
-def _node(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any], metadata: Mapping[str, Any]) -> Object:
-    cluster_facts = environment_of(world).facts["clusters"][cluster]
+def new_node(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any], metadata: Mapping[str, Any], system: str = "") -> Object:
+    """A Node that is ready and has all images. `system`: its operating system, if the world's file does not name it."""
+    system = system or environment_of(world).facts["clusters"][cluster]["system"]
     identity = {"systemUUID": facts["uuid"]} if "uuid" in facts else {}
     capacity = {"cpu": facts["cpu"], "memory": facts["memory"], "pods": "110", **facts.get("resources", {})}
     status = {
         "addresses": [{"type": "InternalIP", "address": facts["ip"]}, {"type": "Hostname", "address": name}],
         "conditions": [{"type": "Ready", "status": "True", "reason": "KubeletReady", "lastTransitionTime": "2026-01-01T00:00:00Z"}],
-        "nodeInfo": {"kubeletVersion": cluster_facts["version"], "osImage": cluster_facts["system"], "architecture": "amd64", **identity},
+        "nodeInfo": {"kubeletVersion": world.releases[cluster], "osImage": system, "architecture": "amd64", **identity},
         "images": _pulled_images(world),
         "capacity": capacity,
         "allocatable": capacity,

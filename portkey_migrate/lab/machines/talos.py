@@ -20,7 +20,6 @@ from portkey_migrate.lab.machines import k3s_commands
 from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, Machines, System, machines_of
 from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
-from portkey_migrate.lab.platform.clusters import Registration
 from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.world import Simulation
 
@@ -329,13 +328,11 @@ class Talos:
             if found is not None:
                 self.world.schedule(self.world.now + _JOIN_INTERVAL, "talos.register", machine, boot)
             return
-        computer, taint = self.machines.machines[machine], "node-role.kubernetes.io/control-plane:NoSchedule"
-        node = Registration(
-            one.config.hostname, self.addresses(one)[0], computer.cpu, computer.memory, f"Talos ({VERSION})", one.config.is_control_plane,
-            () if one.config.accepts_pods and not (self.refuses_pods and one.config.is_control_plane) else (taint,),
-            one.config.node_labels,
-        )  # fmt: skip
-        clusters.register_node(self.world, found.name, node)
+        computer, config, role = self.machines.machines[machine], one.config, "node-role.kubernetes.io/control-plane"
+        labels = config.node_labels | ({role: ""} if config.is_control_plane else {})
+        facts = {"ip": self.addresses(one)[0], "cpu": str(computer.cpu), "memory": f"{computer.memory}Mi", "labels": labels}
+        taints = [] if config.accepts_pods and not (self.refuses_pods and config.is_control_plane) else [{"key": role, "effect": "NoSchedule"}]
+        clusters.register_node(self.world, found.name, config.hostname, facts, f"Talos ({VERSION})", taints)
 
     def renew_certificates(self, running: Running) -> None:
         """The kubelet replaces the API server some seconds later. The lab has its mirror Pod only from now on."""

@@ -144,10 +144,6 @@ class Store:
             return False
         return not known.crd or cluster not in self.needs_definitions or ("", known.qualified) in self.objects[cluster]["CustomResourceDefinition"]
 
-    def version(self, cluster: str) -> str:
-        """The newest resourceVersion of a cluster, as a list carries it."""
-        return str(self.versions[cluster])
-
     def get(self, cluster: str, kind: str, namespace: str, name: str) -> Object | None:
         obj = self.objects[cluster][kind].get((namespace, name))
         if obj is not None and kind in self.time_dependent:

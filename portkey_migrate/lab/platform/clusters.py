@@ -9,7 +9,6 @@ Reproduces facts/talos#bootstrap-once, facts/talos#pod-security and facts/talos#
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Any
 
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
@@ -26,7 +25,7 @@ from portkey_migrate.lab.controllers.nodes import NodeLifecycle
 from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
 from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import make, token
-from portkey_migrate.lab.machines.nodes import start_kubelet, stop_containers
+from portkey_migrate.lab.machines.nodes import new_node, start_kubelet, stop_containers
 from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns
 from portkey_migrate.lab.network.users import UserObserver
@@ -47,20 +46,6 @@ _NETWORK_MISSING = (
     "cni plugin not initialized"
 )
 KUBELET = Writer("kubelet")
-
-
-@dataclass(frozen=True)
-class Registration:
-    """What a kubelet reports when its Node registers."""
-
-    name: str
-    address: str
-    cpu: int
-    memory: int  # MiB
-    system: str  # the operating system: Talos (v1.12.3)
-    control_plane: bool = False
-    taints: tuple[str, ...] = ()  # KEY:EFFECT
-    labels: Mapping[str, str] = field(default_factory=dict)
 
 
 def is_later(cluster_facts: Mapping[str, Any]) -> bool:
@@ -90,31 +75,19 @@ def create(world: Simulation, cluster: str, authority: str) -> None:
         world.add(kind(cluster))
 
 
-def register_node(world: Simulation, cluster: str, node: Registration) -> None:
-    """A kubelet reaches the API server. A Node that exists, for example after a reboot, is used again."""
-    start_kubelet(world, cluster, node.name)
-    if is_active(world.store.get(cluster, "Node", "", node.name)):
+def register_node(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any], system: str, taints: list[dict[str, str]]) -> None:
+    """A kubelet reaches the API server. A Node that exists, for example after a reboot, is used again. `facts`: as for `nodes.register`."""
+    start_kubelet(world, cluster, name)
+    if is_active(world.store.get(cluster, "Node", "", name)):
         return
-    capacity = {"cpu": str(node.cpu), "memory": f"{node.memory}Mi", "pods": "110"}
+    node = new_node(world, cluster, name, facts, {}, system)
     condition = {"type": "Ready", "status": "False", "reason": "KubeletNotReady", "message": _NETWORK_MISSING}
-    status = {
-        "addresses": [{"type": "InternalIP", "address": node.address}, {"type": "Hostname", "address": node.name}],
-        "conditions": [{**condition, "lastTransitionTime": timestamp(world.now)}],
-        "nodeInfo": {"kubeletVersion": world.releases[cluster], "osImage": node.system, "architecture": "amd64"},
-        "images": [],
-        "capacity": capacity,
-        "allocatable": capacity,
-    }
-    labels = {"kubernetes.io/hostname": node.name, "kubernetes.io/os": "linux", **node.labels}
-    if node.control_plane:
-        labels["node-role.kubernetes.io/control-plane"] = ""
-    taints = [{"key": key, "effect": effect} for key, effect in (taint.rsplit(":", 1) for taint in node.taints)]
-    spec = {"taints": taints} if taints else {}
-    make(world, cluster, {"kind": "Node", "metadata": {"name": node.name, "labels": labels}, "spec": spec, "status": status}, KUBELET)
-    if world.store.get(cluster, "Lease", LEASES, node.name) is None:
-        lease_spec = {"holderIdentity": node.name, "leaseDurationSeconds": 40, "renewTime": ""}
-        lease = make(world, cluster, {"kind": "Lease", "metadata": {"name": node.name, "namespace": LEASES}, "spec": lease_spec}, KUBELET)
-        world.parts["leases"].nodes[lease["metadata"]["uid"]] = (cluster, node.name)
+    status = {**node["status"], "conditions": [{**condition, "lastTransitionTime": timestamp(world.now)}], "images": []}
+    make(world, cluster, {**node, "spec": {"taints": taints} if taints else {}, "status": status}, KUBELET)
+    if world.store.get(cluster, "Lease", LEASES, name) is None:
+        lease_spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": ""}
+        lease = make(world, cluster, {"kind": "Lease", "metadata": {"name": name, "namespace": LEASES}, "spec": lease_spec}, KUBELET)
+        world.parts["leases"].nodes[lease["metadata"]["uid"]] = (cluster, name)
 
 
 def mirror_api_server(world: Simulation, cluster: str, node: str, annotations: Mapping[str, str]) -> None:

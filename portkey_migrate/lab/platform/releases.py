@@ -41,8 +41,8 @@ def secret(name: str, namespace: str, revision: int, status: str, chart: Object,
 
 
 def revisions(secrets: Iterable[Object], name: str) -> list[Object]:
-    """The Secrets of a release among those of its namespace, oldest first."""
-    own = [secret for secret in secrets if secret.get("type") == TYPE and secret["metadata"]["labels"]["name"] == name]
+    """The Secrets of a release among those of its namespace, oldest first. Without a name, those of all releases."""
+    own = [secret for secret in secrets if secret.get("type") == TYPE and name in ("", secret["metadata"]["labels"]["name"])]
     return sorted(own, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
 
 

@@ -50,6 +50,7 @@ class VolumeCopy(Program):
     def __init__(self, cluster: str, pod: Object, arguments: Sequence[str]) -> None:
         super().__init__(cluster, pod, arguments)
         self.options: Any = None
+        self.data = ""  # the folder or image that is mounted at `--folder`
         self.request: Object = {}  # sender: the pass that it makes, or has made last
         self.is_busy = self.has_index = False
         self.asked_at = self.patient_until = 0.0
@@ -99,14 +100,9 @@ class VolumeCopy(Program):
 
     # ---- both sides ----
 
-    @property
-    def data(self) -> str:
-        """The folder or image that is mounted at `--folder`."""
-        return self._data
-
     def _problem(self, world: Simulation) -> str:
-        self._data = volumes.mounted_at(world, self.cluster, self.pod, self.options.folder)
-        if not self._data:
+        self.data = volumes.mounted_at(world, self.cluster, self.pod, self.options.folder)
+        if not self.data:
             return f"No such file or directory: '{self.options.folder}'"
         if not self._key(world):
             return f"No such file or directory: '{self.options.key}'"

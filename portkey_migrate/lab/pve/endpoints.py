@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qsl
 
@@ -34,14 +33,6 @@ class Endpoint(NamedTuple):
     params: Mapping[str, Param]  # `scsi[n]` stands for scsi0, scsi1 …
     privileges: tuple[str, ...]  # one of them is needed on /vms/{vmid}; none for every logged-in user
     method_name: str  # the method of `Pve`
-
-
-@dataclass(frozen=True)
-class Reply:
-    status: int
-    headers: Mapping[str, str]
-    body: bytes
-    reason: str
 
 
 class PveError(Exception):

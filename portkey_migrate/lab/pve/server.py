@@ -15,12 +15,12 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, cast
 
-from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.machines.k3s import restore_disk, save_to_snapshot
 from portkey_migrate.lab.machines.machine import Machine, machines_of
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.pve import vms
-from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, Reply, find_endpoint, param_of, parameters_of
+from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, find_endpoint, param_of, parameters_of
 from portkey_migrate.lab.pve.hosts import Reads, Task, Values, usb_devices
 from portkey_migrate.lab.pve.vms import Snapshot, Vm
 from portkey_migrate.lab.world import Simulation
@@ -33,7 +33,7 @@ class Pve(Reads):
 
     # ---- requests ----
 
-    def handle(self, request: Request) -> Reply:
+    def handle(self, request: Request) -> Response:
         try:
             self._authenticate(request)
             data = self._execute(request)
@@ -42,8 +42,8 @@ class Pve(Reads):
             if error.errors is not None:
                 body["errors"] = dict(error.errors)
             raw = b"" if error.status == 401 else json.dumps(body).encode()  # noqa: PLR2004 (its body is empty)
-            return Reply(error.status, {"Content-Type": "application/json;charset=UTF-8"}, raw, error.reason)
-        return Reply(200, {"Content-Type": "application/json;charset=UTF-8"}, json.dumps({"data": data}).encode(), "OK")
+            return Response(error.status, {"Content-Type": "application/json;charset=UTF-8"}, raw, error.reason)
+        return Response(200, {"Content-Type": "application/json;charset=UTF-8"}, json.dumps({"data": data}).encode(), "OK")
 
     def _authenticate(self, request: Request) -> None:
         authorization = request.headers.get("authorization", "")

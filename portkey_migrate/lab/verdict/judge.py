@@ -86,7 +86,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     reasons += [
         f"not removed: {left['object']}"
         for left in objects_to_remove
-        if left["namespace"] in temporary - in_use and not (left["namespace"] in reclaimed and _is_fence_of_source(left["object"]))
+        if left["namespace"] in temporary - in_use and not (left["namespace"] in reclaimed and is_fence_of_source(left["object"]))
     ]
     return {
         "verdict": "not-clean" if reasons else "clean",
@@ -100,10 +100,9 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _is_fence_of_source(name: str) -> bool:
+def is_fence_of_source(name: str) -> bool:
     """Such a fence outlasts the migration, so that a K3s that is still on starts no second copy of the app."""
-    cluster, _, _, own_name = name.split("/")
-    return cluster == "source" and own_name.startswith("pm-fence")
+    return name.startswith("source/") and name.rpartition("/")[2].startswith("pm-fence")
 
 
 def _leads_to_source(name: str, namespace: str, objects_left: list[dict[str, str]]) -> bool:

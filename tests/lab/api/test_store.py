@@ -29,16 +29,16 @@ def configmap(name: str, **data: str) -> Object:
 
 
 def test_each_cluster_has_its_own_resource_versions(store: Store) -> None:
-    before = store.version("target")
+    before = store.versions["target"]
     store.create("source", "ConfigMap", configmap("one"), TOOL)
-    assert store.version("target") == before
+    assert store.versions["target"] == before
 
 
 def test_patch_with_equal_content_creates_no_version_and_no_event(store: Store) -> None:
     """The ledger has an entry with `changed: false`."""
     created = store.create("source", "ConfigMap", configmap("one", a="1"), TOOL)
     patched = store.patch("source", "ConfigMap", "a", "one", {"data": {"a": "1"}}, TOOL)
-    assert patched["metadata"]["resourceVersion"] == created["metadata"]["resourceVersion"] == store.version("source")
+    assert patched["metadata"]["resourceVersion"] == created["metadata"]["resourceVersion"] == str(store.versions["source"])
     assert [line["changed"] for line in store.ledger] == [True, False]
 
 
@@ -78,13 +78,13 @@ def test_deleted_pod_exists_until_its_node_confirms(store: Store) -> None:
 
 
 def test_history_is_limited_and_older_versions_are_compacted(store: Store) -> None:
-    first = int(store.version("source"))
+    first = store.versions["source"]
     store.create("source", "ConfigMap", configmap("one"), TOOL)
     for n in range(HISTORY * 2):
         store.patch("source", "ConfigMap", "a", "one", {"data": {"n": str(n)}}, CONTROLLER)
     with pytest.raises(CompactedError):
         store.changes("source", first)
-    assert len(store.changes("source", int(store.version("source")) - 100)) == 100
+    assert len(store.changes("source", store.versions["source"] - 100)) == 100
     assert len(store.history["source"]) <= HISTORY * 5 // 4
 
 
@@ -100,7 +100,7 @@ def test_changes_by_time_alone_are_written_on_the_next_read(store: Store) -> Non
     store.create("source", "Lease", {"metadata": {"namespace": "a", "name": "n1"}, "spec": {"renewTime": 0}}, CONTROLLER)
     store.listeners.append(lambda *change: notified.append(change[3]))
     store.time_dependent["Lease"] = renew_lease
-    ledger_length, version = len(store.ledger), int(store.version("source"))
+    ledger_length, version = len(store.ledger), store.versions["source"]
     store.clock.now += 25  # type: ignore[misc]  # the clock of this test is writable
     lease = store.get("source", "Lease", "a", "n1")
     assert lease is not None

@@ -9,11 +9,10 @@ from urllib.parse import urlencode
 
 import pytest
 
-from portkey_migrate.lab.api.message import Request
+from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.machines.etcd import Cluster, control_planes
 from portkey_migrate.lab.machines.machine import Disk, Machine
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.pve.endpoints import Reply
 from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.pve.vms import Vm
 from portkey_migrate.lab.world import Simulation
@@ -34,7 +33,7 @@ class Home(LabTime):
 
     # ---- Proxmox ----
 
-    def call(self, method: str, path: str, **parameters: Any) -> Reply:
+    def call(self, method: str, path: str, **parameters: Any) -> Response:
         headers = {"Authorization": f"PVEAPIToken={self.pve.secret}"}
         data = urlencode({key.replace("_", "-"): value for key, value in parameters.items()}, doseq=True)
         target, body = (f"{path}?{data}", "") if method in ("GET", "DELETE") else (path, data)

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.platform import clusters
-from portkey_migrate.lab.platform.clusters import Registration
 from tests.lab.machines.talos_lab import Shell
 
 CHARTS = {
@@ -56,7 +55,7 @@ def cluster(tmp_path: Path) -> Cluster:
     clusters.create(out.world, "target", "Q0E=")
     clusters.open_addresses(out.world, "target", ["target.lab"])
     for name, address in (("metal2", "192.168.0.13"), ("metal3", "192.168.0.14")):
-        clusters.register_node(out.world, "target", Registration(name, address, 4, 10240, "Talos (v1.12.3)"))
+        clusters.register_node(out.world, "target", name, {"ip": address, "cpu": "4", "memory": "10240Mi"}, "Talos (v1.12.3)", [])
     out.wait(5)
     return out
 

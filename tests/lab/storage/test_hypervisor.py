@@ -7,8 +7,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.api.message import Request
-from portkey_migrate.lab.pve.endpoints import Reply
+from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.verdict.fingerprint import normalized
 from portkey_migrate.lab.world import Simulation
@@ -20,12 +19,12 @@ def pve(world: Simulation) -> Pve:
     return api
 
 
-def call(pve: Pve, method: str, path: str, body: str = "", token: str | None = None) -> Reply:
+def call(pve: Pve, method: str, path: str, body: str = "", token: str | None = None) -> Response:
     headers = {"Authorization": f"PVEAPIToken={pve.secret if token is None else token}"} if token != "" else {}
     return pve.handle(Request.of(method, f"/api2/json{path}", headers, body.encode()))
 
 
-def data(reply: Reply) -> Any:
+def data(reply: Response) -> Any:
     assert reply.status == 200, (reply.status, reply.reason, reply.body)
     return json.loads(reply.body)["data"]
 

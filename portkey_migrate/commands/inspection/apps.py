@@ -11,6 +11,7 @@ from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.selection import Selecting
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.network.routes import Backend, rules_of
+from portkey_migrate.apps.nodes.devices import has_portable_device
 from portkey_migrate.core.model import Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import hide
@@ -58,6 +59,7 @@ class FoundApp:
     nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
     addresses: tuple[str, ...]  # of its Services of type LoadBalancer
     moving_addresses: tuple[str, ...] = ()  # those of them that move with it, if Talos has a pool
+    carries_device: bool = False  # a Pod has a device that a person can plug into another machine
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -93,6 +95,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         nodes=_nodes(app, assignment),
         addresses=tuple(dict.fromkeys(addresses)),
         moving_addresses=tuple(published_addresses(assignment.objects[key])[0] for key in own_services if can_move(key, own_services, assignment)),
+        carries_device=any(map(has_portable_device, pod_specs(assignment, app))),
     )
 
 

@@ -14,13 +14,21 @@ from portkey_migrate.core.model import value_at
 _STATIC = "kubernetes.io/config.mirror"
 _TIME_TO_START = timedelta(minutes=2)  # a drain does not wait longer for a new Pod
 _CORDONED = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
+#: Kinds that control Pods of Longhorn (facts/longhorn#instance-managers).
+_SERVE_VOLUMES = ("InstanceManager", "ShareManager")
+_NEED_NO_ROOM = ("DaemonSet", *_SERVE_VOLUMES, "BackingImageManager", "BackingImageDataSource")
 
 
 def has_to_move(pod: Mapping[str, Any]) -> bool:
-    """Whether a drain has to move this Pod."""
+    """Whether a drain has to find another node for this Pod. Longhorn places its own Pods."""
     owner = controller_of(pod)
     static = _STATIC in (value_at(pod, "metadata.annotations") or {})
-    return not static and owner.get("kind") != "DaemonSet" and not is_finished(pod) and not _returns(pod) and not is_copy_pod(pod)
+    return not static and owner.get("kind") not in _NEED_NO_ROOM and not is_finished(pod) and not _returns(pod) and not is_copy_pod(pod)
+
+
+def serves_volumes(pod: Mapping[str, Any]) -> bool:
+    """Whether other Pods lose their Longhorn volumes with this one."""
+    return controller_of(pod).get("kind") in _SERVE_VOLUMES and not is_finished(pod)
 
 
 def _returns(pod: Mapping[str, Any]) -> bool:

@@ -3,6 +3,7 @@
 As with `kubectl drain`, Pods of DaemonSets, static Pods and finished ones stay. An eviction respects PodDisruptionBudgets, a DELETE does not
 (facts/kubernetes#drains-and-disruption-budgets). So a Pod is only deleted if its budget can never be met, and by a step of its own.
 The last ready Pod of a workload moves only when an evicted one is ready again: neither relays nor Talos' CoreDNS have a budget.
+The Pods that serve Longhorn's volumes are never deleted. They are evicted last, once Longhorn has removed their budgets.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
-from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of, waits_for_replacement
+from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of, serves_volumes, waits_for_replacement
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Observation
 
@@ -20,7 +21,8 @@ if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader
 
 #: Fields of the object. `pods`: still to be evicted. `blocked`: those whose budget can never be met. `ending`: evicted, but not gone yet.
-PODS, BLOCKED, ENDING = "pods", "blocked", "ending"
+#: `protected`: Pods of Longhorn whose turn has not come.
+PODS, BLOCKED, ENDING, PROTECTED = "pods", "blocked", "ending", "protected"
 
 
 def read(kube: Reader, node: str, now: datetime) -> Observation:
@@ -28,12 +30,15 @@ def read(kube: Reader, node: str, now: datetime) -> Observation:
     pods = _pods(kube, node)
     budgets = kube.list("PodDisruptionBudget")[0] if pods else ()
     staying = {name_of(one): one for one in pods if "deletionTimestamp" not in one["metadata"]}
-    blocked = sorted(name for name, pod in staying.items() if is_blocked(budgets_of(pod, budgets)))
+    are_apps_left = not all(map(serves_volumes, pods))  # one that is ending still writes
+    protected = sorted(name for name, pod in staying.items() if serves_volumes(pod) and (are_apps_left or budgets_of(pod, budgets)))
+    blocked = sorted(name for name, pod in staying.items() if name not in protected and is_blocked(budgets_of(pod, budgets)))
     ending = sorted(name_of(one) for one in pods if name_of(one) not in staying)
     uids = {name: one["metadata"]["uid"] for name, one in staying.items()}
     everywhere = kube.list("Pod")[0] if staying else ()
     held = sorted(name for name, pod in staying.items() if waits_for_replacement(pod, everywhere, now))
-    return Observation({PODS: sorted(set(staying) - set(blocked)), BLOCKED: blocked, ENDING: ending, "held": held, "uids": uids})
+    evictable = sorted(staying.keys() - {*blocked, *protected})
+    return Observation({PODS: evictable, BLOCKED: blocked, ENDING: ending, PROTECTED: protected, "held": held, "uids": uids})
 
 
 def request(change: Change, seen: Observation, refused: Mapping[str, int]) -> tuple[str, str, str, dict[str, Any]]:
@@ -60,4 +65,4 @@ def commands(change: Change, kubectl: Sequence[str]) -> list[list[str]]:
 
 
 def _pods(kube: Reader, node: str) -> list[Mapping[str, Any]]:
-    return [one for one in kube.list("Pod", fields=f"spec.nodeName={node}")[0] if has_to_move(one)]
+    return [one for one in kube.list("Pod", fields=f"spec.nodeName={node}")[0] if has_to_move(one) or serves_volumes(one)]

@@ -108,6 +108,28 @@ def test_only_a_restart_deletes_a_pod_that_its_budget_blocks(api: Api) -> None:
     assert api.requests[-1].body["preconditions"] == {"uid": "u-safe"}
 
 
+@pytest.mark.parametrize("kind", ["InstanceManager", "ShareManager"])
+@pytest.mark.parametrize("app", [pod("a"), pod("a", deleting=True)])
+def test_pod_that_serves_volumes_stays_until_the_apps_have_ended(api, kind, app):
+    serve(api, [pod("engines", kind), app])
+    seen = api.kube().read(DRAIN).object
+    assert (seen["protected"], [*seen["pods"], *seen["ending"]]) == (["web/engines"], ["web/a"])
+
+
+@pytest.mark.parametrize("change", [EVICT, RESTART])
+def test_pod_that_longhorn_protects_is_neither_deleted_nor_evicted(api, change):
+    serve(api, [pod("engines", "InstanceManager")], budget("engines", allowed=0, healthy=1, expected=1))
+    kube = api.kube()
+    with pytest.raises(Conflict):
+        kube.send(change, kube.read(DRAIN), "3.1#1")
+    assert {request.method for request in api.requests} == {"GET"}
+
+
+def test_pod_that_longhorn_has_released_is_evicted(api):
+    serve(api, [pod("engines", "InstanceManager")])
+    assert api.kube().read(DRAIN).object["pods"] == ["web/engines"]
+
+
 @pytest.mark.parametrize(
     ("created", "ready", "held"), [("07:59:50", False, ["web/pm-relay-metal2"]), ("07:59:50", True, []), ("07:50:00", False, [])]
 )

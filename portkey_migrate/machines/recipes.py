@@ -148,11 +148,11 @@ def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:
     off: list[Item] = [*([] if node.vm else [StopK3s(name)]), switch_off(node)]
     if machine.is_last_server:
         return [DisableK3s(name), StopK3s(name), *off[-1:]]
-    quorum = Check("k3s-keeps-quorum")  # again: the drain can have taken long
+    again = [Check("node-disk-has-no-data"), Check("k3s-keeps-quorum")]  # a replica or a server can have failed during the drain
     if machine.etcd and len(machine.other_servers) == 1:
         # With two members, etcd can remove one only while both run.
         return [
-            quorum,
+            *again,
             DisableK3s(name),
             KeepK3sStopped(name),
             RemoveEtcdMember(name),
@@ -161,7 +161,7 @@ def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:
             DeleteNode("source", name),
         ]
     removed = [Check("k3s-member-is-removed")] if machine.etcd else []
-    return [quorum, DisableK3s(name), *off, DeleteNode("source", name), *removed]
+    return [*again, DisableK3s(name), *off, DeleteNode("source", name), *removed]
 
 
 # ---- shared with method `create` ----

@@ -8,6 +8,8 @@ from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.core.model import value_at
 
 DRIVER = "driver.longhorn.io"
+ALLOW_THE_DRAIN = "set Longhorn's node-drain-policy to allow-if-replica-is-stopped"
+SHOW_REPLICAS = "kubectl get replicas.longhorn.io -A"
 
 
 def replicas_of(volume: Object, replicas: Iterable[Object]) -> list[Object]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache, partial
@@ -10,6 +10,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
+from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_relay
@@ -29,7 +30,7 @@ _SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-di
 
 @check(scenario="data-on-node-disk", reads=("source", "target"), sources=_SOURCES)
 def node_disk_has_no_data(context: Context) -> CheckResult:
-    """All data on the machine was copied or exported, or the plan leaves it behind."""
+    """All data on the machine was copied or exported, or has a healthy replica that stays in K3s, or the plan leaves it behind."""
     node, plan = context.node, context.plan
     if node is None:
         return unknown("the node is not known here", cluster="source")
@@ -38,13 +39,37 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     state = EXPORTED if node.all_at_once else "committed"
     moved = [name for name in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{name}", state)]
     found, inventories = _data_on(context, machines), {name: context.migration.recorded(f"app/{name}") for name in moved}
+    is_drained = not node.all_at_once and context.machine is not None and not context.machine.is_last_server
+    elsewhere = _replicas_elsewhere(context, found, node.name) if is_drained else {}
+    found = [data for data in found if not elsewhere.get(data)]
     result = _judge(context, found, machines, inventories)
     if result.passes or plan is None:
-        return result
+        return _with_replicas(result, elsewhere, node.name) if result.passes and not context.key else result
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
     expected, _ = _expected(context, (name for name, app in plan.apps.items() if app.copies and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
-    return result.changed(fix=f"the apps with this data have to be {state} first: migrate status") if later.passes else later
+    result = result.changed(fix=f"the apps with this data have to be {state} first: migrate status") if later.passes else later
+    if all(elsewhere.values()):
+        return result
+    advice = f"a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:\n{SHOW_REPLICAS}"
+    return result.changed(fix=f"{advice}\nOtherwise, {result.fix}")
+
+
+def _replicas_elsewhere(context: Context, found: Sequence[Data], machine: str) -> dict[Data, frozenset[str]]:
+    """For each Longhorn volume, the other machines with a healthy replica. A cordoned one does not count, because it can be leaving too."""
+    cordoned = {node["metadata"]["name"] for node in context.list("source", "Node") if value_at(node, "spec.unschedulable")}
+    return {data: data.replicas - cordoned - {machine} for data in found if data.replicas is not None}
+
+
+def _with_replicas(passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]], machine: str) -> CheckResult:
+    """Adds what the operator has to know about Longhorn before the drain."""
+    if single := sorted(data.name for data, others in elsewhere.items() if len(others) == 1):
+        note = f"Without {machine}, Longhorn has only one healthy replica of {listed(single, _SHOWN)}."
+        passed = passed.changed(values={**passed.values, FOR_THE_QUESTION: f"{passed.values.get(FOR_THE_QUESTION, '')} {note}".lstrip()})
+    if last := sorted(data.name for data, others in elsewhere.items() if data.replicas and not others):
+        why = f"by default, Longhorn does not let the drain end, because {machine} has the last replica of {listed(last, _SHOWN)}"
+        return passed.changed(verdict="warn", message=why, fix=f"this data was copied or is left behind, so {ALLOW_THE_DRAIN}")
+    return passed
 
 
 @check(real_case="test_claims.py::test_data_without_an_app_stops_the_downtime_before_it_begins", reads=("source",), sources=_SOURCES)

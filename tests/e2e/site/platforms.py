@@ -24,6 +24,7 @@ CUSTOM_RESOURCES = {
     "helm-controller": [("helm.toolkit.fluxcd.io/v2", True, "HelmRelease"), ("source.toolkit.fluxcd.io/v1", True, "HelmRepository")],
     "argocd": [("argoproj.io/v1alpha1", False, "Application AppProject"), ("argoproj.io/v1alpha1", True, "ApplicationSet")],
     "cert-manager": [("cert-manager.io/v1", True, "Certificate ClusterIssuer Issuer")],
+    "longhorn": [("longhorn.io/v1beta2", False, "InstanceManager Replica")],
     "volsync": [("volsync.backube/v1alpha1", True, "ReplicationDestination ReplicationSource")],
 }
 

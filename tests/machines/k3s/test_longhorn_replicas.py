@@ -1,0 +1,72 @@
+"""A machine leaves K3s with replicas of Longhorn only while another one has the same data."""
+
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate.core.items import Check
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.machines.recipes import convert
+from tests.machines.k3s.test_machine_data import context_of, run
+from tests.machines.k3s.test_node_checks import budget
+from tests.machines.k3s.three_servers import MACHINE, NODE, pod, server
+from tests.support.longhorn import LATER, VOLUME, replica
+
+TWO = [VOLUME, replica("metal2"), replica("metal1")]
+AT_RISK = {
+    "last replica": TWO[:2],
+    "unknown replicas": [VOLUME],
+    "other replica has failed": [*TWO, replica("metal1", failedAt=LATER)],
+    "other machine is not Ready": [*TWO, server("metal1", ready=False)],
+    "other machine is cordoned": [*TWO, server("metal1") | {"spec": {"unschedulable": True}}],
+}
+
+
+def before_the_drain(objects, **plan):
+    context = context_of(objects, **plan)
+    context.key = ""
+    return run(context)
+
+
+def test_machine_may_leave_while_others_have_healthy_replicas():
+    result = before_the_drain([*TWO, replica("metal0")])
+    assert (result.verdict, result.values.get(FOR_THE_QUESTION)) == ("ok", None)
+
+
+def test_question_names_the_volumes_that_keep_one_replica():
+    result = before_the_drain(TWO)
+    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Without metal2, Longhorn has only one healthy replica of notes/data.")
+
+
+@pytest.mark.parametrize("objects", AT_RISK.values(), ids=AT_RISK)
+def test_volume_without_a_known_healthy_replica_elsewhere_blocks(objects):
+    result = run(context_of(objects))
+    assert result.verdict == "block"
+    assert "kubectl get replicas.longhorn.io" in result.fix
+
+
+def test_replicas_are_no_copy_when_k3s_ends():
+    last_server = context_of(TWO)
+    last_server.machine = replace(MACHINE, other_servers=())
+    assert run(last_server).verdict == "block"
+    assert run(context_of(TWO, all_at_once=True)).verdict == "block"
+    assert run(context_of(TWO), "data-on-machines-is-in-the-plan").verdict == "block"
+
+
+def test_last_replica_that_may_be_lost_warns_of_longhorns_policy():
+    result = before_the_drain(TWO[:2], leave_behind={"claims": ["notes/data"]})
+    assert result.verdict == "warn"
+    assert "allow-if-replica-is-stopped" in result.fix
+    assert "left behind" in result.values[FOR_THE_QUESTION]
+
+
+@pytest.mark.parametrize("others", [1, 2])
+def test_replicas_are_read_again_after_the_drain(others):
+    assert convert(NODE, replace(MACHINE, other_servers=MACHINE.other_servers[:others]))["removed"][0] == Check("node-disk-has-no-data")
+
+
+@pytest.mark.parametrize("check", ["pods-fit-on-other-nodes", "drained-pods-come-back"])
+@pytest.mark.parametrize("kind", ["InstanceManager", "ShareManager"])
+def test_pods_of_longhorn_are_not_placed_or_restarted(home, check, kind):
+    home.source.put(pod("engines", owner=kind, volumes=[{"hostPath": {"path": "/dev"}}]), budget("engines"))
+    assert run(home.context(), check).verdict == "ok"

@@ -63,6 +63,6 @@ def entry(key: str, data: Any, comment: str = "") -> str:
     return f"{text} # {' '.join(comment.split())}" if comment else text
 
 
-def decide(choices: Sequence[str] | str) -> dict[str, Any]:
+def decide(choices: Sequence[object] | str) -> dict[str, Any]:
     """A value that the operator has to choose. `choices`: the possible values, or a description."""
     return {"decide": choices if isinstance(choices, str) else list(choices)}

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.assignment.pods import apps_of_pod
-from portkey_migrate.apps.assignment.reading import require_all_kinds
-from portkey_migrate.apps.nodes.placement import Place, place
+from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.network.routes import ROUTE_KINDS
+from portkey_migrate.apps.nodes.placement import device_of, place, places_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Node, Observation, Ref, value_at
+from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
-from portkey_migrate.core.text import count, shell_word
+from portkey_migrate.core.text import count, listed, shell_word
 from portkey_migrate.machines.nodes import NodeStep
 
 
@@ -95,9 +97,6 @@ class RestartPod(_OfDrain):
 
 # ---- checks ----
 
-#: A system with systemd creates them at boot (facts/kubernetes#room-on-other-nodes).
-_ON_ALL_MACHINES = ("/dev/net", "/dev/net/tun", "/dev/fuse")
-
 
 def pods_on(context: Context, node: str, side: str = "source") -> list[Mapping[str, Any]]:
     """The Pods of a node that a drain has to move."""
@@ -113,10 +112,11 @@ def _is_accepted(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
     return bool(apps) and all(app in node.accept_waiting for app in apps)
 
 
-def _device(pod: Mapping[str, Any]) -> str:
-    """A device of this machine that a Pod uses directly, for example a Zigbee stick. The scheduler does not know it."""
-    paths = (str(value_at(one, "hostPath.path") or "") for one in value_at(pod, "spec.volumes") or ())
-    return next((path for path in paths if f"{path}/".startswith("/dev/") and path not in _ON_ALL_MACHINES), "")
+def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, str], bool]) -> bool:
+    """Whether all apps are committed, and their users have left K3s. Its relays and its platform may wait from then on."""
+    tasks = (f"task/{task.name}" for task in plan.tasks.values() if task.method in ("names-lead-to-talos", "move-ingress-address"))
+    has_no_users = any(reached(task, "done") for task in tasks) or not assignment.index.of_kind(*ROUTE_KINDS)
+    return bool(plan.apps) and has_no_users and all(reached(f"app/{name}", "committed") for name in plan.apps)
 
 
 @check(
@@ -130,24 +130,21 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     if context.machine is not None and context.machine.is_last_server:
         return ok("K3s ends with this machine, so its Pods do not move", cluster="source")
     moving = pods_on(context, context.node.name)
-    nodes = [one for one in context.list("source", "Node") if one["metadata"]["name"] != context.node.name]
-    usable = [one for one in nodes if is_node_ready(one) and not one["spec"].get("unschedulable")]
-    running = [pod for pod in context.list("source", "Pod") if value_at(pod, "status.phase") not in ("Succeeded", "Failed")]
-    places = [Place.of(one, (pod for pod in running if value_at(pod, "spec.nodeName") == one["metadata"]["name"])) for one in usable]
-    bound = [(pod, device) for pod in moving if (device := _device(pod))]
-    waiting = [*bound, *place((pod for pod in moving if not _device(pod)), places)]
+    places = [other for other in places_of(context, "source") if other.node["metadata"]["name"] != context.node.name]
+    bound = [(pod, device) for pod in moving if (device := device_of(pod))]
+    waiting = [*bound, *place((pod for pod in moving if not device_of(pod)), places)]
     refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node, context)]
     values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
+    if refused and context.plan is not None and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
+        return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:
         apps = sorted({name for pod, _ in refused for name in apps_of_pod(context, "source", pod) or [str(pod["metadata"]["namespace"])]})
         fix = f"nodes: {{{context.node.name}: {{accept-waiting: [{', '.join(apps)}]}}}} # in phases/migration.yaml, or move these apps first"
         return block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", fix, **values)
     if waiting:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
-    return ok(
-        f"{count(len(moving), 'Pod fits', 'Pods fit')} on {', '.join(sorted(one['metadata']['name'] for one in usable)) or 'no other node'}",
-        **values,
-    )
+    names = ", ".join(sorted(other.node["metadata"]["name"] for other in places))
+    return ok(f"{count(len(moving), 'Pod fits', 'Pods fit')} on {names or 'no other node'}", **values)
 
 
 def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:

@@ -46,7 +46,7 @@ def home(world: str) -> Home:
 def answer(folder: Path) -> None:
     """Replace each `decide:` with the first choice, or with a suitable value, and change nothing else."""
     for file in (folder / "phases").glob("*.yaml"):
-        text = re.sub(r"\{ decide: \[([^],]+)[^]]*\] \}", r"\1", file.read_text())
+        text = re.sub(r"\{ decide: \[(\[.*?\]|[^],]+).*?\] \}", r"\1", file.read_text())
         text = re.sub(r'leave-behind: \{ decide: "(\[[^]]*\])[^"]*" \}', r"leave-behind: \1", text)
         file.write_text(re.sub(r'\{ decide: "([^"]*)" \}', lambda found: next(ANSWERS[word] for word in ANSWERS if word in found[1]), text))
 

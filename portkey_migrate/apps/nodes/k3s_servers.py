@@ -34,6 +34,10 @@ def labels_of(node: Mapping[str, Any]) -> Mapping[str, str]:
     return value_at(node, "metadata.labels") or {}
 
 
+def is_server(node: Mapping[str, Any]) -> bool:
+    return not {CONTROL_PLANE, "node-role.kubernetes.io/master"}.isdisjoint(labels_of(node))
+
+
 def machine_of(context: Context, node: str) -> str:
     """The machine of a node, as `systems/k3s/hosts.py` names it. A Node that was deleted is known from the inventory."""
     if context.machine is not None and context.machine.name == node:

@@ -7,13 +7,20 @@ preferences are not considered.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from functools import reduce
 from typing import Any
 
+from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.model import value_at
 
 _TOLERANCE = 1e-9  # of the sums of fractions of a CPU
+#: The resources of every node. Those with a slash in their name are devices.
+COMMON = ("cpu", "memory", "pods", "ephemeral-storage")
+#: A system with systemd creates them at boot (facts/kubernetes#room-on-other-nodes).
+_ON_ALL_MACHINES = ("/dev/net", "/dev/net/tun", "/dev/fuse")
+Resources = Mapping[str, float]
 
 
 def quantity(text: Any) -> float:
@@ -45,35 +52,49 @@ def _requests(container: Mapping[str, Any]) -> dict[str, float]:
     return {key: quantity(value) for key, value in {**(resources.get("limits") or {}), **(resources.get("requests") or {})}.items()}
 
 
+def device_of(pod: Mapping[str, Any]) -> str:
+    """A device of its machine that a Pod uses directly, for example a Zigbee stick. The scheduler does not know it."""
+    paths = (str(value_at(volume, "hostPath.path") or "") for volume in value_at(pod, "spec.volumes") or ())
+    return next((path for path in paths if f"{path}/".startswith("/dev/") and path not in _ON_ALL_MACHINES), "")
+
+
+def without(free: Resources, taken: Resources) -> Resources:
+    return {key: amount - taken.get(key, 0.0) for key, amount in free.items()}
+
+
+def lacking(free: Resources, requests: Resources) -> list[str]:
+    """The resources of which too little is free. A node that does not state one has no such device, and no other limit."""
+    return sorted(key for key, needed in requests.items() if needed and needed > free.get(key, 0.0 if "/" in key else needed) + _TOLERANCE)
+
+
 @dataclass
 class Place:
     """A node with what is free on it."""
 
     node: Mapping[str, Any]
-    free: dict[str, float] = field(default_factory=dict)
+    free: Resources
 
     @classmethod
     def of(cls, node: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> Place:
-        free = {key: quantity(value) for key, value in (value_at(node, "status.allocatable") or {}).items()}
-        for pod in pods:
-            for key, needed in requests_of(pod).items():
-                free[key] = free.get(key, 0.0) - needed
-        return cls(node, free)
+        offered: Resources = {key: quantity(value) for key, value in (value_at(node, "status.allocatable") or {}).items()}
+        return cls(node, reduce(without, map(requests_of, pods), offered))
 
     def why_not(self, pod: Mapping[str, Any]) -> str:
         """Why a Pod cannot run here; "" if it can."""
         if not is_selected(pod, self.node):
             return "its node selector"
-        forbidding = [one for one in value_at(self.node, "spec.taints") or () if one.get("effect") != "PreferNoSchedule"]
-        taint = next((one["key"] for one in forbidding if not _tolerates(pod, one)), "")
-        if taint:
-            return f"taint {taint}"
-        short = [key for key, needed in requests_of(pod).items() if needed > 0 and needed > self.free.get(key, 0.0) + _TOLERANCE]
-        return ", ".join(sorted(short))
+        taint = next((taint["key"] for taint in value_at(self.node, "spec.taints") or () if not tolerates(pod, taint)), "")
+        return f"taint {taint}" if taint else ", ".join(lacking(self.free, requests_of(pod)))
 
     def add(self, pod: Mapping[str, Any]) -> None:
-        for key, needed in requests_of(pod).items():
-            self.free[key] = self.free.get(key, 0.0) - needed
+        self.free = without(self.free, requests_of(pod))
+
+
+def places_of(context: Context, side: str) -> list[Place]:
+    """The nodes of a cluster that take new Pods."""
+    nodes = (node for node in context.list(side, "Node") if is_node_ready(node) and not value_at(node, "spec.unschedulable"))
+    running = [pod for pod in context.list(side, "Pod") if not is_finished(pod)]
+    return [Place.of(node, (pod for pod in running if value_at(pod, "spec.nodeName") == node["metadata"]["name"])) for node in nodes]
 
 
 def place(pods: Iterable[Mapping[str, Any]], places: Sequence[Place]) -> list[tuple[Mapping[str, Any], str]]:
@@ -98,8 +119,8 @@ def is_selected(pod: Mapping[str, Any], node: Mapping[str, Any]) -> bool:
     return selects_node(terms, node)
 
 
-def _tolerates(pod: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
-    return any(
+def tolerates(pod: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
+    return taint.get("effect") == "PreferNoSchedule" or any(
         one.get("key") in (None, "", taint["key"])
         and one.get("effect") in (None, "", taint.get("effect"))
         and (one.get("operator") == "Exists" or (one.get("value") or "") == (taint.get("value") or ""))

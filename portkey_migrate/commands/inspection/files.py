@@ -15,8 +15,9 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import gitops, installs
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.example import example_folder
-from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out, machine_roles
+from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
 from portkey_migrate.commands.inspection.installs import Item
+from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
 from portkey_migrate.commands.inspection.products import unusual_names
@@ -29,6 +30,7 @@ from portkey_migrate.core.yaml_writer import decide, entry, value
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 
 _KUBERNETES = "v1.35.0"
+_WIDTH = 100  # of a row that is written in one line
 _SMALLEST_DISK = 50  # GiB
 
 
@@ -67,14 +69,13 @@ def migration(home: Home) -> str:
     if any(proposal.databases for proposal in home.proposals.values()):
         lines += [entry("database-dumps", f"~/{home.name}-database-dumps", "on your machine")]
     if home.converts_machines:
-        becomes = machine_roles(home.machines)
         lines += [
             entry("etcd-snapshots", f"~/{home.name}-etcd-snapshots", "on your machine; contains secrets"),
             "",
             *(_WITHOUT_PROXMOX if not any(machine.vm for machine in home.machines) else ()),
             "nodes: # in the order of their conversion",
         ]
-        lines += [f"  {_node(machine, becomes[machine.name])}" for machine in home.machines]
+        lines += [f"  {_node(home, machine)}" for name in home.order.machines for machine in home.machines if machine.name == name]
     else:
         lines += [
             *([""] if lines[-1] else []),
@@ -130,9 +131,13 @@ def _new_cluster(home: Home) -> Iterator[str]:
         yield "  " + entry("disk", disk, "GiB; for all copied claims when they are full. `migrate preflight` measures them" if claims else "GiB")
 
 
-def _node(machine: Machine, becomes: str) -> str:
+def _node(home: Home, machine: Machine) -> str:
     how: dict[str, Any] = {"vm": machine.vm} if machine.vm else {"mac": decide(f"the MAC address of {machine.name}")}
-    return entry(machine.name, {**how, "becomes": becomes}, machine.description)
+    how["becomes"], comment = "controlplane" if machine.name in home.order.control_planes else "worker", machine.description
+    if waiting := home.order.waiting.get(machine.name):
+        how["accept-waiting"] = decide([list(waiting), []])
+        comment += f". No other machine can run {', '.join(waiting)}. May that be down from this drain until it runs on Talos?"
+    return entry(machine.name, how, comment)
 
 
 # ---- apps.yaml ----
@@ -141,7 +146,12 @@ def _node(machine: Machine, becomes: str) -> str:
 def apps(home: Home) -> str:
     lines = ["# How each app moves. `migrate` reads from the cluster which workloads, volumes and Secrets an app has."]
     lines += ["# `http` is the path that the app's readiness probe asks; without it `/`. `tell` is for the users of the app.", "defaults:"]
-    lines += ["  outage: 5m # if users are not on Talos by then, `migrate` rolls back", "  soak: 48h", "", "apps:" if home.apps else "apps: {}"]
+    lines += [
+        "  outage: 5m # if users are not on Talos by then, `migrate` rolls back",
+        f"  soak: {SOAK / 3600:.0f}h",
+        "",
+        "apps:" if home.apps else "apps: {}",
+    ]
     for app in home.apps:
         lines += app_entry(home, app)
     return _text(lines)
@@ -220,7 +230,8 @@ def _phase(phase: Phase, before: str) -> str:
 
 def _row(row: Row) -> list[str]:
     if isinstance(row, list):
-        return [f"- {value([item.values for item in row])}"]
+        line = f"- {value([item.values for item in row])}"
+        return [line] if len(line) <= _WIDTH else [f"{' ' if n else '-'} - {value(item.values)}" for n, item in enumerate(row)]
     first, *others = row.values.items()
     if first[0] in ("node", "app"):
         return [f"- {entry(first[0], first[1], '') if not others else value(row.values)}" + (f" # {row.comment}" if row.comment else "")]

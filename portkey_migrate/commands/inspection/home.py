@@ -11,25 +11,29 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
 from portkey_migrate.apps.assignment.objects import CLAIM
 from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.order import SOAK, search_for
 from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
 from portkey_migrate.core.cluster.names import CEPH_RBD
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
+from portkey_migrate.core.text import duration
 from portkey_migrate.data.discovery import Mount, list_mounts
+from portkey_migrate.moves.order.proof import TWO_CONTROL_PLANES
+from portkey_migrate.moves.order.search import Order
 from portkey_migrate.moves.proposed_methods import Proposal, propose_methods
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, address_range, ranges_of
 
-# ---- the machines, and the order of their conversion ----
+# ---- the machines ----
 
 _COMMON = ("cpu", "memory", "pods", "ephemeral-storage", "hugepages-")  # what every node has
 _DEVICE_KEYS = ("usb", "hostpci")
-CONTROL_PLANES = 3
 
 
 class Machine(NamedTuple):
@@ -40,35 +44,11 @@ class Machine(NamedTuple):
     devices: tuple[str, ...] = ()
     vm: int = 0  # its id in Proxmox; 0: it is not a VM, or Proxmox was not asked
     host: str = ""  # its Proxmox host
-    data: tuple[str, ...] = ()  # the apps whose volumes are only on its disk
 
     @property
     def description(self) -> str:
         role = "server, etcd" if self.etcd else "server without etcd" if self.server else "agent"
         return ", ".join([role, *([f"on {self.host}"] if self.host else []), *self.devices])
-
-
-def find_machines(
-    contents: Contents, apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]], api_addresses: Collection[str] = ()
-) -> list[Machine]:
-    """The machines of K3s in the order of their conversion: agents first, a server last. `vms` and `api_addresses`: see `Home`.
-
-    No app can move before the first machine runs Talos, so that one should have no data. The server that the kubeconfig names is the
-    last one, unless an app needs another: K3s cannot be reached without it.
-    """
-    found = [_machine(node, apps, vms) for node in contents.all("Node")]
-    needed = {app.nodes for app in apps}
-    found.sort(
-        key=lambda one: (one.server, (one.name,) in needed, one.address in api_addresses or one.name in api_addresses, len(one.devices), one.name)
-    )
-    first = next((one for one in found[:-1] if not one.data), found[0] if found else None)
-    return sorted(found, key=lambda one: one is not first)
-
-
-def machine_roles(machines: Sequence[Machine]) -> dict[str, str]:
-    """What each machine becomes. Two control planes would be worse than one: etcd stops when either is lost (facts/etcd#two-members)."""
-    control_planes = CONTROL_PLANES if len(machines) >= CONTROL_PLANES else 1
-    return {one.name: "controlplane" if n < control_planes else "worker" for n, one in enumerate(machines)}
 
 
 def _machine(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]]) -> Machine:
@@ -78,10 +58,8 @@ def _machine(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[str
     vm = vms.get(name, {})
     devices += [f"{key}: {one}" for key, one in (vm.get("config") or {}).items() if key.startswith(_DEVICE_KEYS)]
     address = next((str(one["address"]) for one in value_at(node, "status.addresses") or [] if one.get("type") == "InternalIP"), "")
-    server = any(f"node-role.kubernetes.io/{role}" in labels for role in ("control-plane", "master"))
-    data = tuple(app.name for app in apps if any(claim.node == name for claim in app.claims))
     etcd = "node-role.kubernetes.io/etcd" in labels
-    return Machine(name, address, server, etcd, tuple(devices), int(vm.get("id", 0)), str(vm.get("host", "")), data)
+    return Machine(name, address, is_server(node), etcd, tuple(devices), int(vm.get("id", 0)), str(vm.get("host", "")))
 
 
 # ---- the home ----
@@ -118,7 +96,16 @@ class Home:
 
     @cached_property
     def machines(self) -> list[Machine]:
-        return find_machines(self.source, self.apps, self.vms, self.api_addresses)
+        """Those that K3s needs longest come last: its servers, and of these the one through which the kubeconfig reaches it."""
+        found = [_machine(node, self.apps, self.vms) for node in self.source.all("Node")]
+        named = {machine for machine in found if {machine.address, machine.name} & {*self.api_addresses}}
+        return sorted(found, key=lambda machine: (machine.server, machine in named, len(machine.devices), machine.name))
+
+    @cached_property
+    def order(self) -> Order:
+        machines = {machine.name: machine.vm for machine in self.machines if self.converts_machines}
+        search = search_for(self.assignment, self.apps, self.proposals, machines)
+        return search.order() if machines and not self.all_at_once else search.without_counting()
 
     @cached_property
     def products(self) -> tuple[Products, Products]:
@@ -198,12 +185,10 @@ def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
 
 def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     """What the plan does not contain although it is needed, or although K3s may have it. `copied`: the settings that tasks copy."""
-    if home.converts_machines and home.machines[0].data and not home.all_at_once:
-        first = home.machines[0]
-        yield (
-            f"{first.name} has to become a Talos machine before an app can move, but the data of {_listed(first.data)} is only on its disk. "
-            "Move this data to another machine of K3s first."
-        )
+    if home.order.obstacle:
+        yield home.order.obstacle
+    if soaks := home.order.soaks_with_two_control_planes:
+        yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
     if lost := sorted({data.what for data in home.data_without_app}):
         yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {_listed(lost)}."
     unaccounted = home.assignment.unaccounted()

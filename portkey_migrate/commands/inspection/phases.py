@@ -1,23 +1,24 @@
-"""The phases of a plan, in the order of the shipped one: preparation, Talos, its platform, apps without data, apps with data, the end of K3s."""
+"""The phases of a plan: preparation, Talos, its platform, waves of machines and apps, the end of K3s."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
-from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection import gitops, installs
-from portkey_migrate.commands.inspection.apps import FoundApp
-from portkey_migrate.commands.inspection.home import CONTROL_PLANES, Home, gives_addresses
+from portkey_migrate.commands.inspection.home import Home, gives_addresses
 from portkey_migrate.commands.inspection.installs import Item
 from portkey_migrate.commands.inspection.products import ingress_services
 from portkey_migrate.core.model import EXPORTED
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
 
 #: The task that waits for the operator's Talos cluster.
 TALOS_RUNS = "talos-runs"
 _APPS_IN_A_ROW = 4
+_SIDE_BY_SIDE = "The apps move one after the other, and soak side by side. The last row commits them."
 _KUBECTL = ("kubectl", "--context", "{target}")
 _CILIUM = "1.18.10"  # facts/platform-components#cilium-on-talos
 
@@ -33,32 +34,30 @@ class Phase(NamedTuple):
 
 def phases(home: Home) -> list[Phase]:
     """The phases that this home needs."""
-    singles = [app for app in home.apps if home.proposals[app.name].method == "singleton"]
-    without = [app for app in home.apps if home.proposals[app.name].method == "stateless"]
-    data = _by_size(home, [app for app in home.apps if home.proposals[app.name].method not in ("singleton", "stateless")])
-    machines = [machine.name for machine in home.machines] if home.converts_machines else []
+    *waves, end = home.order.waves
     if home.all_at_once:
-        return _all_at_once(home, machines, [*without, *data, *singles])
-    room = f" If they do not all fit on {machines[0]}, convert another machine in between." if machines else ""
-    # With two control planes, etcd of Talos stops when either is lost. So the second and the third one join shortly after each other.
-    middle, last = (machines[1:-1], machines[-1:]) if len(machines) > CONTROL_PLANES else ([], machines[1:])
+        return _all_at_once(home, home.order.machines, [app for wave in waves for app in wave.apps])
+    first = waves[0].machines
     found = [
         Phase("ready", "The users know about the move", list(_preparation(home))),
-        Phase("bootstrap-talos", f"Talos runs on {machines[0]}, still without apps", list(_bootstrap(home, machines[0]))) if machines else None,
+        Phase("bootstrap-talos", f"Talos runs on {listed(first)}, still without apps", list(_bootstrap(home, *first)) if first else []),
         Phase("platform", "Talos has what the apps need", [*installs.tasks(home), *gitops.tasks_before_apps(home)]),
-        Phase("apps-without-data", "The apps without data run on Talos", _rows(without), "They move without downtime."),
-        Phase("apps-with-data", "All data is on Talos", [*_one_by_one(data), *_rows(singles)], f"Each app is down for some minutes.{room}"),
-        Phase("machines", f"K3s runs on {machines[-1]} only", _joined(middle), "K3s has fewer servers. Keep this phase short.") if middle else None,
-        Phase("end-of-k3s", "Nobody uses K3s any more", list(_end(home, last)), "Until the names lead to Talos, all requests go through K3s."),
-    ]  # fmt: skip
-    return [phase for phase in found if phase is not None and phase.rows]
+    ]
+    for n, wave in enumerate(waves):
+        name, goal = "first-app" if not n and len(wave.apps) == 1 else "apps", f"Talos runs {listed(wave.apps)}"
+        found.append(
+            Phase("machines", f"Talos also runs on {listed(wave.machines)}", _joined(wave.machines if n else ()), "The next apps need them.")
+        )
+        found.append(Phase(name, goal, list(_wave(home, wave.apps)), _SIDE_BY_SIDE if len(wave.apps) > 1 else ""))
+    comment = "Until the names lead to Talos, all requests go through K3s."
+    return [phase for phase in (*found, Phase("end-of-k3s", "Nobody uses K3s any more", list(_end(home, end.machines)), comment)) if phase.rows]
 
 
-def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[FoundApp]) -> list[Phase]:
+def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> list[Phase]:
     """Everything stops, all machines are converted, and everything starts again. An app waits for its files, and GitOps for the apps."""
 
     def each(state: str) -> list[Row]:
-        return [[Item({"app": app.name, **({"to": state} if state else {})}) for app in apps]] if apps else []
+        return [[Item({"app": app, **({"to": state} if state else {})}) for app in apps]] if apps else []
 
     rows: list[Row] = [
         Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine"),
@@ -71,7 +70,7 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[FoundApp]) 
         *_joined(machines),
         *installs.tasks(home),
         *gitops.tasks_before_apps(home),
-        *([Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in apps) else []),
+        *([Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in home.apps) else []),
         *each("protected"),
         *each(""),
         *gitops.tasks_after_apps(home),
@@ -100,13 +99,13 @@ def _preparation(home: Home) -> Iterator[Row]:
         yield Item({"task": "vm-snapshots"}, "one snapshot of each VM")
 
 
-def _bootstrap(home: Home, first: str) -> Iterator[Row]:
+def _bootstrap(home: Home, first: str, *others: str) -> Iterator[Row]:
     if any(machine.etcd for machine in home.machines):
         yield Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine")
         yield Item({"task": "pause-k3s-reboots"}, "K3s could stop if an update restarted another server meanwhile")
-    yield Item({"node": first, "to": "installed"}, "the other machines of K3s need room for its Pods")
+    yield Item({"node": first, "to": "installed"})
     yield from _network(home, first)
-    yield Item({"node": first, "to": "joined"})
+    yield from _joined([first, *others])
     yield Item({"task": "talos-etcd-snapshot"})
 
 
@@ -155,19 +154,10 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     yield Item({"task": "k3s-may-end", "ask": f"Has each app worked on Talos for a week? Then run `migrate finish`, and switch off K3s ({names})."})
 
 
-# ---- apps ----
-
-
-def _by_size(home: Home, apps: Sequence[FoundApp]) -> list[FoundApp]:
-    """Small apps first, and databases last."""
-    sizes = {app.name: sum(quantity(claim.size) for claim in app.claims) for app in apps}
-    return sorted(apps, key=lambda app: (bool(home.proposals[app.name].databases), bool(app.nodes), sizes[app.name], app.name))
-
-
-def _one_by_one(apps: Sequence[FoundApp]) -> list[Row]:
-    return [Item({"app": app.name}) for app in apps]
-
-
-def _rows(apps: Sequence[FoundApp]) -> list[Row]:
-    items = [Item({"app": app.name}) for app in apps]
-    return [items[n : n + _APPS_IN_A_ROW] for n in range(0, len(items), _APPS_IN_A_ROW)]
+def _wave(home: Home, apps: Sequence[str]) -> Iterator[Row]:
+    """Only apps without data share a row before the soak, because they have no downtime."""
+    for is_stateless, names in groupby(apps if len(apps) > 1 else (), lambda name: home.proposals[name].method == "stateless"):
+        items = [Item({"app": name, "to": "protected"}) for name in names]
+        yield from (items[n : n + _APPS_IN_A_ROW] for n in range(0, len(items), _APPS_IN_A_ROW)) if is_stateless else items
+    commits = [Item({"app": name}) for name in apps]
+    yield from [commits] if len(apps) > 1 else commits

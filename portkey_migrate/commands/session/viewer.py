@@ -29,6 +29,7 @@ from portkey_migrate.moves.engine.entry_checks import remaining_checks, run_chec
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.kinds import entry_checks, lifecycle
+from portkey_migrate.moves.order.proof import prove
 from portkey_migrate.moves.readiness.blockers import blockers, refusal
 from portkey_migrate.moves.readiness.whole_plan import ends_k3s
 from portkey_migrate.moves.rollback import written
@@ -114,7 +115,7 @@ class Viewer:
             self.subjects.new_context, self._reads_all_namespaces = sharing(all_namespaces=True), True
 
     def _checks_of_k3s(self, context: Context) -> list[checks.CheckDefinition]:
-        """Data on a machine only warns if machines are converted one by one: there is time to move it until its own machine is next.
+        """Of `plan-can-finish`, only the order is new here. It blocks if a machine is at stake.
 
         What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after a task with that check.
         """
@@ -122,10 +123,13 @@ class Viewer:
         converts_all = has_source and ends_k3s(self.plan, context)
         is_task = has_source and any((task.method, task.text) == ("check", check.id) for task in self.plan.tasks.values())
         assigned = [replace(check, blocks=converts_all and not context.has_target)] if converts_all or is_task else []
+        machines = self.plan.k3s_machines
+        is_ahead = has_source and (machines or context.has_target) and not any(self.subjects.reached(f"node/{name}", "drained") for name in machines)
+        order = [replace(registry.check_by_id("plan-can-finish"), run=prove, blocks=bool(machines))] if is_ahead else []
         if context.has_target:
-            return assigned
-        data = replace(registry.check_by_id("data-on-machines-is-in-the-plan"), blocks=self.plan.all_at_once is not None)
-        return [registry.check_by_id("clusters-are-different"), *([data] if self.plan.nodes else []), *assigned]
+            return [*order, *assigned]
+        data = replace(registry.check_by_id("data-on-machines-is-in-the-plan"), blocks=converts_all or self.plan.all_at_once is not None)
+        return [registry.check_by_id("clusters-are-different"), *order, *([data] if self.plan.nodes else []), *assigned]
 
     def _of_machines(self, context: Context) -> list[CheckRecord]:
         """Whether Talos fits all machines, until the first one leaves K3s. One by one, they only warn here, and block the machine's own move."""

@@ -249,6 +249,7 @@ class Plan:
     relay_image: str = DEFAULT_IMAGE
     connection_wait: float = DEFAULT_WAIT
     helper_images: Mapping[str, str] = field(default_factory=dict)  # by purpose, as in `core/cluster/own_pods.py`
+    node_names: Mapping[str, str] = field(default_factory=dict)  # a node of K3s → the node of Talos that stands for it
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

@@ -284,7 +284,7 @@ class _Loader:
             if check not in aliases.CHECKS_THAT_ARE_TASKS:  # refused when the phase closes
                 self._check(check, doc, ("done-when", n))
         for rule in file.accept:
-            if rule not in rules.RULES:
+            if rule not in (*rules.RULES, rules.ORDER_WORKS):
                 self.faults.append(doc.fault(("accept", rule, KEY), f"unknown warning{did_you_mean(rule, rules.RULES)}", repr(rule)))
         return Phase(
             name=name,

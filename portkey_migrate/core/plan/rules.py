@@ -13,6 +13,8 @@ from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
+#: With this name, a phase accepts what the check of the same name finds in its order.
+ORDER_WORKS = "plan-can-finish"
 _SURVIVES_ONE_LOSS = 3  # etcd members
 
 

@@ -59,11 +59,10 @@ def talos_disks_have_room(context: Context) -> CheckResult:
         return unknown("the plan is not known here")
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s")
-    exported = {backup["of"]: backup["bytes"] for backup in exports_of(context).sizes()} if context.subject.startswith("task/") else {}
-    sizes = {volume: exported.get(f"{volume.namespace}.{volume.claim}") or _used_bytes(context, volume) for volume in _volumes(context, plan)}
+    sizes = volume_sizes(context, plan)
     measured = [size for size in sizes.values() if size is not None]
     data = sum(quantity(volume.size) if size is None else size for volume, size in sizes.items())
-    images, disks = image_bytes(context.list("source", "Node"), context.list("source", "Pod")), _disks(context, plan)
+    images, disks = image_bytes(context.list("source", "Node"), context.list("source", "Pod")), disk_sizes(context, plan)
     rooms = [room_on(size) for size in disks.values() if size] or [0]
     room = ", ".join(f"{max(room_on(size), 0) // GIB:.0f} GiB on {name}" for name, size in disks.items() if size)
     found = f"the volumes take {math.ceil(data / GIB)} GiB and the images {math.ceil(images / GIB)} GiB. Talos has room for {room}"
@@ -78,6 +77,13 @@ def talos_disks_have_room(context: Context) -> CheckResult:
         doubt = "Kubernetes places a volume without regard to room" if len(measured) == len(sizes) else "Volumes that were not measured count as full"
         return warn(f"{found}. {doubt}", fix)
     return ok(found)
+
+
+def volume_sizes(context: Context, plan: Plan) -> Mapping[Volume, int | None]:
+    """The bytes of each volume that still has to move. None: it was not measured."""
+    exported = {backup["of"]: backup["bytes"] for backup in exports_of(context).sizes()} if context.subject.startswith("task/") else {}
+    sizes = ((volume, exported.get(f"{volume.namespace}.{volume.claim}") or _used_bytes(context, volume)) for volume in _volumes(context, plan))
+    return context.remembered(f"sizes of the volumes for {context.subject}", lambda: dict(sizes))
 
 
 def _volumes(context: Context, plan: Plan) -> Iterator[Volume]:
@@ -101,7 +107,7 @@ def _used_bytes(context: Context, volume: Volume) -> int | None:
     return int(words[0]) * 1024 if words and words[0].isdecimal() else None
 
 
-def _disks(context: Context, plan: Plan) -> dict[str, float]:
+def disk_sizes(context: Context, plan: Plan) -> dict[str, float]:
     """The size of the disk of each machine that Talos has or gets; 0: it is not known."""
     joined = context.list("target", "Node") if context.has_target else ()
     disks = {node["metadata"]["name"]: quantity(value_at(node, "status.capacity.ephemeral-storage")) for node in joined}

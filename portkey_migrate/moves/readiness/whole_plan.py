@@ -8,6 +8,8 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown
 from portkey_migrate.core.text import listed
+from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
+from portkey_migrate.moves.order.proof import prove
 
 _SHOWN = 8
 _SOURCES = "facts/k3s#the-last-server"
@@ -35,7 +37,7 @@ def everything_is_assigned(context: Context) -> CheckResult:
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES)
 def plan_can_finish(context: Context) -> CheckResult:
-    """Before K3s loses its first machine: no app on it is refused, and if K3s is to end, everything on it is assigned."""
+    """Before K3s loses its first machine: no app is refused, the order works to its end, and nothing would end with K3s unnamed."""
     plan = context.plan
     if plan is None:
         return unknown("the plan is not known here", cluster="source")
@@ -46,9 +48,9 @@ def plan_can_finish(context: Context) -> CheckResult:
     if refused := context.migration.stranded():
         what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
         return block(what, "migrate preflight", value=len(refused), threshold=0, cluster="source")
-    if ends_k3s(plan, context) and not (assigned := everything_is_assigned(context)).passes:
-        return assigned
-    return ok("no app on K3s is refused", value=0, threshold=0, cluster="source")
+    order = prove(context)
+    before_the_end = (everything_is_assigned, data_on_machines_is_in_the_plan) if order.passes and ends_k3s(plan, context) else ()
+    return next((result for run in before_the_end if not (result := run(context)).passes), order)
 
 
 def ends_k3s(plan: Plan, context: Context) -> bool:

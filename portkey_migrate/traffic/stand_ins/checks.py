@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready, is_ready
+from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
-from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
@@ -75,10 +76,8 @@ def relays_fit(context: Context) -> CheckResult:
 
 def _free_pods(context: Context, side: str) -> int | None:
     """None: no node can take Pods, which other checks report."""
-    nodes = [node for node in context.list(side, "Node") if is_node_ready(node) and not value_at(node, "spec.unschedulable")]
-    limits = {node["metadata"]["name"]: int(limit) for node in nodes if (limit := value_at(node, "status.allocatable.pods"))}
-    used = sum(value_at(pod, "spec.nodeName") in limits and not is_finished(pod) for pod in context.list(side, "Pod"))
-    return sum(limits.values()) - used if limits else None
+    free = [int(place.free["pods"]) for place in places_of(context, side) if "pods" in place.free]
+    return sum(free) if free else None
 
 
 @check(real_case="test_calls.py::test_calls_follow_each_move_and_rollback", sources="facts/kubernetes#endpoints")

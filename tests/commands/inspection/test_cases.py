@@ -154,7 +154,7 @@ def test_ingress_is_asked_at_the_controller_that_serves_it(address, tmp_path):
 
 def test_plan_does_not_offer_to_give_up_the_database_of_an_app(tmp_path):
     Case("cloudnative-pg", tmp_path)
-    assert "db-1" not in (tmp_path / "phases" / "migration.yaml").read_text()
+    assert "leave-behind" not in (tmp_path / "phases" / "migration.yaml").read_text()
 
 
 def test_route_leads_to_an_alertmanager_by_the_labels_that_its_operator_sets(tmp_path):

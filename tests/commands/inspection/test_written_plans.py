@@ -165,7 +165,7 @@ def test_first_machines_become_control_planes_although_they_are_agents(home_of: 
 def test_server_that_the_kubeconfig_names_is_converted_last(home_of: HomeOf) -> None:
     home = home_of("rack")
     named = next(machine for machine in home.machines[:-1] if machine.server)
-    assert replace(home, api_addresses=("k3s.lan", named.address)).machines[-1] == named
+    assert replace(home, target=None, api_addresses=("k3s.lan", named.address)).order.machines[-1] == named.name
 
 
 def test_first_machine_has_no_data_that_must_stay(home_of: HomeOf) -> None:
@@ -181,9 +181,9 @@ def test_first_machine_has_no_data_that_must_stay(home_of: HomeOf) -> None:
 
         return change
 
-    assert [one.name for one in changed(home_of("rack"), store("rack1", "rack3")).machines] == ["rack2", "rack1", "rack3"]
-    everywhere = changed(home_of("rack"), store("rack1", "rack2"))
-    assert any("rack1 has to become a Talos machine before" in one for one in warnings(everywhere))
+    assert changed(home_of("rack"), store("rack1", "rack3")).order.machines == ["rack2", "rack1", "rack3"]
+    two = changed(changed(home_of("rack"), store("rack1", "rack2")), with_agents(machines=2))
+    assert any("The plan stops at node/rack1: rack1 has data of" in warning for warning in warnings(two))
 
 
 def test_addresses_for_talos_are_not_those_of_k3s(home_of: HomeOf) -> None:

@@ -37,7 +37,7 @@ def test_only_the_first_conversion_is_blocked_by_an_app_that_cannot_move(context
 def test_unassigned_object_blocks_only_a_plan_that_ends_k3s(context):
     context.migration.unassigned = lambda: ["TCPRoute.gateway.networking.k8s.io/games/server"]
     assert verdict(context) == "block"
-    context.plan = replace(PLAN, nodes={"metal0": NODES["metal0"]})
+    context.plan = replace(PLAN, nodes={"metal0": NODES["metal0"]}, phases=PHASES[:1])
     assert verdict(context) == "ok"
     context.plan = replace(PLAN, phases=PHASES[:1])
     assert verdict(context) == "ok"

@@ -1,0 +1,42 @@
+"""The order that `migrate init` prefers for machines and apps. `moves/order` changes it as far as room and data demand."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.nodes.placement import quantity
+from portkey_migrate.commands.inspection.apps import FoundApp
+from portkey_migrate.core.model import App, Cluster, Node, Plan
+from portkey_migrate.moves.order.needs import Needs
+from portkey_migrate.moves.order.search import Search
+from portkey_migrate.moves.proposed_methods import Proposal
+
+SOAK = 48 * 3600.0
+
+
+def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapping[str, Proposal], machines: Mapping[str, int]) -> Search:
+    """`machines`: those to convert, each with the id of its VM or 0."""
+    methods = {app.name: proposals[app.name].method for app in apps}
+    deployers = {app.name: assignment.apps[app.name].deployed_by[:1] or app.name for app in apps}
+
+    def risk(app: FoundApp) -> tuple[object, ...]:
+        """Tunnels and other singletons come last, because all users can depend on them."""
+        method, size = methods[app.name], sum(quantity(claim.size) for claim in app.claims)
+        return method == "singleton", method != "stateless", bool(proposals[app.name].databases), bool(app.nodes or app.folders), size, app.name
+
+    by_risk, shared = [app.name for app in sorted(apps, key=risk)], Counter(deployers.values())
+    # A Kustomization or Application is paused from the move of its first app until the commit of its last one.
+    turns = {deployers[name]: n for n, name in enumerate(by_risk)}
+    together = sorted(by_risk, key=lambda name: turns[deployers[name]])
+    # The first app shows most if it runs, and has data and users.
+    simple = {app.name for app in apps if app.claims and app.hosts and not (app.nodes or app.folders or proposals[app.name].databases)}
+    entries = {
+        app.name: App(app.name, methods[app.name], (), 0, SOAK, installed=app.installed, while_stopped={"talos": ""} if app.carries_device else {})
+        for app in apps
+    }
+    nodes = {name: Node(name, vm, "worker") for name, vm in machines.items()}
+    needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""))
+    first = sorted(by_risk, key=lambda name: (not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]], name not in simple))
+    return Search(needs, [*machines], together, first)

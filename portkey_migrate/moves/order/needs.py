@@ -1,0 +1,243 @@
+"""What the machines offer on both clusters, and what the apps and the platform need. The functions here are pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import NamedTuple
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.apps.nodes.k3s_servers import is_server, own_taints
+from portkey_migrate.apps.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
+from portkey_migrate.apps.workloads.members import read_workloads
+from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.drained_pods import has_to_move
+from portkey_migrate.core.cluster.selectors import selects_labels
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import App, Node, Plan, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE
+from portkey_migrate.core.sizes import GIB, MIB
+from portkey_migrate.data.discovery import Mount, list_mounts
+from portkey_migrate.machines.talos.disks import room_on
+from portkey_migrate.systems.talos.documents import documents_of
+from portkey_migrate.traffic.relays.discovery import read_relays
+
+DISK = "disk"
+#: What Talos and Cilium take on each machine, and on a control plane in addition (facts/talos#room-for-pods).
+_SYSTEM = {"cpu": 0.15, "memory": 512 * MIB, "pods": 2}
+CONTROL_PLANE = {"cpu": 0.26, "memory": 960 * MIB, "pods": 3}
+_MAX_PODS = 110
+_HOSTNAME = "kubernetes.io/hostname"
+
+
+class Pod(NamedTuple):
+    """A Pod, with the machines that its selectors, tolerations and devices allow."""
+
+    workload: ObjectKey
+    requests: Resources
+    machines: frozenset[str]
+    node: str = ""  # where it runs now
+    is_apart: bool = False  # it shares no machine with another Pod of its workload
+
+
+class AppNeeds(NamedTuple):
+    """What an app needs. The numbers count Pods of `migrate`."""
+
+    on_k3s: Sequence[Pod]
+    on_talos: Sequence[Pod]
+    data: Sequence[Data] = ()
+    relays: int = 0  # on each cluster
+    stand_in: int = 0
+    copies: int = 0  # on each cluster
+
+
+@dataclass
+class Needs:
+    """The machines and the Pods of one home."""
+
+    assignment: Assignment
+    plan: Plan
+    joined: Sequence[Place] = ()  # the nodes that Talos has already, with its platform
+    prepared: Collection[str] = ()  # apps whose relays exist
+    moved: Collection[str] = ()  # apps that run on Talos
+    sizes: Mapping[str, float] = field(default_factory=dict)  # as measured, by the name of a `Mount`
+    disks: Mapping[str, float] = field(default_factory=dict)  # the size of the disk for Talos, where it was read from the machine
+    counts_claims: bool = True  # a volume that was not measured has the size of its claim, and else none
+
+    # ---- machines ----
+
+    @cached_property
+    def _k3s_nodes(self) -> Mapping[str, Object]:
+        return {node["metadata"]["name"]: node for node in self.assignment.index.list("source", "Node")}
+
+    @cached_property
+    def servers(self) -> frozenset[str]:
+        return frozenset(name for name, node in self._k3s_nodes.items() if is_server(node))
+
+    @cached_property
+    def _talos_nodes(self) -> Mapping[str, Object]:
+        planned = {name: self._as_talos(node) for name, node in self.plan.nodes.items()}
+        return planned | {place.node["metadata"]["name"]: place.node for place in self.joined}
+
+    def _as_talos(self, machine: Node) -> Object:
+        """A converted machine keeps its labels, taints and devices."""
+        node = self._k3s_nodes.get(machine.name) or {"metadata": {"labels": {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}}}
+        labels, offers = {**labels_of(node), _HOSTNAME: machine.name}, {**(value_at(node, "status.allocatable") or {}), "pods": _MAX_PODS}
+        if machine.new is not None:
+            offers |= {"cpu": machine.new["cpu"], "memory": machine.new["memory"] * MIB}
+        for document in documents_of(machine, self.plan):
+            labels |= value_at(document, "machine.nodeLabels") or {}
+            limits = (value_at(document, f"machine.kubelet.{key}") for key in ("extraConfig.maxPods", "extraArgs.max-pods"))
+            offers["pods"] = next(filter(None, limits), offers["pods"])
+        disk = machine.machine.disk * GIB if machine.vm else None if machine.install_disk else value_at(node, "status.capacity.ephemeral-storage")
+        status = {"allocatable": offers, "capacity": {"ephemeral-storage": self.disks.get(machine.name) or disk}}
+        return {"metadata": {"name": machine.name, "labels": labels}, "spec": {"taints": own_taints(node)}, "status": status}
+
+    @cached_property
+    def k3s(self) -> Mapping[str, Resources]:
+        """What each machine of K3s offers beside the Pods that belong to it, such as those of DaemonSets."""
+        return {name: Place.of(node, self._fixed_on(name)).free for name, node in self._k3s_nodes.items()}
+
+    @cached_property
+    def talos(self) -> Mapping[str, Resources]:
+        """The same for each machine that Talos has or gets, as a worker. ServiceLB ends with K3s."""
+        free = {place.node["metadata"]["name"]: place.free for place in self.joined}
+        for name, node in self._talos_nodes.items():
+            like = name if name in self._k3s_nodes else next(iter(self._k3s_nodes), "")
+            fixed = (pod for pod in self._fixed_on(like) if not pod["metadata"]["name"].startswith("svclb-"))
+            free.setdefault(name, without(Place.of(node, fixed).free, _SYSTEM))
+            if disk := quantity(value_at(node, "status.capacity.ephemeral-storage")):
+                free[name] = {**free[name], DISK: room_on(disk)}
+        return free
+
+    def _fixed_on(self, machine: str) -> Iterator[Object]:
+        return (pod for pods in self._running.values() for pod in pods if pod["spec"]["nodeName"] == machine and not has_to_move(pod))
+
+    @cached_property
+    def open_machines(self) -> tuple[frozenset[str], frozenset[str]]:
+        """The machines of K3s and of Talos that take a Pod without tolerations."""
+        return _allowed({}, self._k3s_nodes.items()), _allowed({}, self._talos_nodes.items())
+
+    # ---- Pods ----
+
+    @cached_property
+    def _running(self) -> Mapping[ObjectKey, Sequence[Object]]:
+        """The Pods that have a node, by their workload."""
+        index, pods = self.assignment.index, defaultdict[ObjectKey, list[Object]](list)
+        for key, pod in index.objects.items():
+            if key.kind == "Pod" and value_at(pod, "spec.nodeName") in self._k3s_nodes and not is_finished(pod):
+                pods[index.top(key)].append(pod)
+        return dict(pods)
+
+    def _pods_of(self, workload: ObjectKey) -> Sequence[Object]:
+        """Its running Pods, or else those that it asks for, if K3s could run them."""
+        if workload in self._running:
+            return [pod for pod in self._running[workload] if has_to_move(pod)]
+        replicas = value_at(self.assignment.objects[workload], "spec.replicas")
+        count = 0 if workload.kind not in ("Deployment", "StatefulSet") else 1 if replicas is None else int(replicas)
+        return self._templates(workload) * count
+
+    def _templates(self, workload: ObjectKey) -> list[Object]:
+        pods = ({"metadata": {"labels": pods.labels}, "spec": pods.spec} for pods in self.assignment.pods_of(workload))
+        return [pod for pod in pods if _allowed(pod, self._k3s_nodes.items())]
+
+    def _on_k3s(self, workloads: Iterable[ObjectKey]) -> Iterator[Pod]:
+        for workload in workloads:
+            for pod in self._pods_of(workload):
+                node = pod["spec"].get("nodeName", "")
+                yield Pod(workload, requests_of(pod), frozenset([node]) if node and device_of(pod) else _allowed(pod, self._k3s_nodes.items()), node)
+
+    @cached_property
+    def _talos_names(self) -> Sequence[tuple[str, Object]]:
+        """The nodes of Talos, and each one again with the name of a node of K3s for which it stands."""
+        nodes = self._talos_nodes
+        pairs = ((old, new) for old, new in self.plan.node_names.items() if new in nodes)
+        renamed = [(new, {**nodes[new], "metadata": {"name": old, "labels": {**labels_of(nodes[new]), _HOSTNAME: old}}}) for old, new in pairs]
+        return [*nodes.items(), *renamed]
+
+    @cached_property
+    def others(self) -> AppNeeds:
+        """The Pods of no app. A new Talos gets those of the platform, unless they belong to certain machines, as the daemons of Ceph do."""
+        places = self.assignment.places
+        workloads = [key for key in {**self.assignment.index.workloads, **self._running} if not places[key].apps]
+        platform = [key for key in workloads if key in self.assignment.platform and not self.joined]
+        pods = ((key, pod) for key in platform for pod in self._pods_of(key) if all(is_selected(pod, node) for node in self._k3s_nodes.values()))
+        return AppNeeds([*self._on_k3s(workloads)], [Pod(key, _common(requests_of(pod)), _allowed(pod, self._talos_names)) for key, pod in pods])
+
+    # ---- apps ----
+
+    @cached_property
+    def apps(self) -> Mapping[str, AppNeeds]:
+        """Those with a workload on K3s."""
+        data, copied = defaultdict[str, list[Data]](list), defaultdict[str, list[Mount]](list)
+        for name, found in self._data():
+            data[name].append(found)
+        for mount in list_mounts(self.assignment, self.plan):
+            if mount.apps and mount.way in (COPY, EXPORT, REPLICATE):
+                copied[mount.apps[0]].append(mount)
+        return {name: self._app(app, data[name], copied[name]) for name, app in self.plan.apps.items() if self.assignment.apps[name].workloads}
+
+    def _app(self, app: App, data: Sequence[Data], copied: Sequence[Mount]) -> AppNeeds:
+        if app.name in self.moved:
+            return AppNeeds((), (), data)
+        needs = AppNeeds([*self._on_k3s(self.assignment.apps[app.name].workloads)], [*self._on_talos(app, copied)], data)
+        if app.name in self.prepared or self.plan.all_at_once is not None:
+            return needs
+        try:
+            relays = read_relays(read_workloads(app, self.assignment), self.assignment)
+        except Blocked:  # the checks of the app say why
+            relays = ()
+        stand_in = len(relays) if app.called and not app.installed and not self.prepared else 0
+        return needs._replace(relays=sum(relay.replicas for relay in relays), stand_in=stand_in, copies=len(copied))
+
+    def _on_talos(self, app: App, copied: Sequence[Mount]) -> Iterator[Pod]:
+        """A copy takes room on the machine of the first Pod that mounts it. A workload without a Pod still needs a machine."""
+        local = (mount for mount in copied if getattr(app.volumes.get(mount.name), "storage_class", "") in ("", "local-path", "longhorn"))
+        sizes = {mount.name: self.sizes.get(mount.name, quantity(mount.size) * self.counts_claims) for mount in local}
+        for workload in self.assignment.apps[app.name].workloads:
+            pods = self._pods_of(workload)
+            for pod in pods or self._templates(workload):
+                mounted = [*(f"{workload.namespace}/{claim}" for claim in claims_of(pod)), *data_folders(pod["spec"])]
+                requests = {**(requests_of(pod) if pods else {}), DISK: sum(sizes.pop(name, 0.0) for name in mounted)}
+                if app.usb or app.while_stopped:  # a person brings its device to a machine, which gets the labels with it
+                    yield Pod(workload, _common(requests), frozenset(app.usb[:1] or self._talos_nodes))
+                else:
+                    yield Pod(workload, requests, _allowed(pod, self._talos_names), is_apart=_avoids_its_like(pod))
+
+    @cached_property
+    def _on_machines(self) -> Sequence[Data]:
+        return [*MachineData(self.assignment.index).on_machines()]
+
+    @cached_property
+    def ceph(self) -> frozenset[str]:
+        """The machines with a daemon of Ceph."""
+        return frozenset(machine for data in self._on_machines if data.key == CEPH for machine in data.machines)
+
+    def _data(self) -> Iterator[tuple[str, Data]]:
+        """The data that the machines of K3s keep for each app. A volume of Ceph needs its monitors too."""
+        for data in self._on_machines:
+            kind, _, name = f"{CLAIM} {data.name}".partition(" ") if data.key == CLAIMS else data.user.partition(" ")
+            place = self.assignment.places.get(ObjectKey(kind, *name.partition("/")[::2]))
+            if place is not None and data.name not in (left.rstrip("/") for left in self.plan.leave_behind.get(data.key, ())):
+                yield from ((app, data._replace(machines=self.ceph) if data.what.endswith(" on Ceph") else data) for app in place.apps)
+
+
+def _allowed(pod: Object, nodes: Iterable[tuple[str, Object]]) -> frozenset[str]:
+    devices = [key for key, amount in requests_of(pod).items() if amount and key not in COMMON]
+    fitting = ((name, node) for name, node in nodes if is_selected(pod, node) and all(tolerates(pod, taint) for taint in own_taints(node)))
+    return frozenset(name for name, node in fitting if all(quantity((value_at(node, "status.allocatable") or {}).get(key)) for key in devices))
+
+
+def _common(requests: Resources) -> Resources:
+    return {key: amount for key, amount in requests.items() if key in (*COMMON, DISK)}
+
+
+def _avoids_its_like(pod: Object) -> bool:
+    terms = value_at(pod, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution") or ()
+    return any(term.get("topologyKey") == _HOSTNAME and selects_labels(term.get("labelSelector"), labels_of(pod)) for term in terms)

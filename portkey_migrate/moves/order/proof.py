@@ -1,0 +1,122 @@
+"""Follows the phases of a plan to their end, whoever has written them, and names the first point at which they cannot go on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.nodes.placement import places_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable, Usage
+from portkey_migrate.core.model import PhaseItem
+from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.plan.rules import ORDER_WORKS
+from portkey_migrate.core.text import duration
+from portkey_migrate.machines.drain import k3s_is_unused
+from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
+from portkey_migrate.moves.order.needs import Needs
+from portkey_migrate.moves.order.room import ObstacleError, Room, is_among
+from portkey_migrate.moves.state_machines.app import STATES
+
+TWO_CONTROL_PLANES = "Talos has two control planes for {}, and its API stops if either is lost"
+_FRAGILE = 2
+
+
+def prove(context: Context) -> CheckResult:
+    """Reads the clusters, and the disks of the machines if ssh reaches them. `talos-disks-have-room` reports if it does not."""
+    plan, reached = context.plan, context.migration.reached
+    if plan is None:
+        return unknown("the plan is not known here", cluster="source")
+    prepared, moved = ([app for app in plan.apps if reached(f"app/{app}", state)] for state in ("prepared", "started"))
+    needs = Needs(read_assignment(context), plan, places_of(context, "target") if context.has_target else (), prepared, moved)
+    if plan.k3s_machines and plan.all_at_once is None and any(app.copies for app in plan.apps.values()):
+        with suppress(Unreachable, Usage):
+            sizes = volume_sizes(context, plan).items()
+            needs.sizes = {volume.folder or f"{volume.namespace}/{volume.claim}": size for volume, size in sizes if size is not None}
+            needs.disks = disk_sizes(context, plan)
+    return follow(needs, reached)
+
+
+def follow(needs: Needs, reached: Callable[[str, str], bool]) -> CheckResult:
+    """A volume that was not measured can only cause a warning."""
+    if (if_full := _Walk(needs, reached).result()).passes:
+        return if_full
+    measured = _Walk(replace(needs, counts_claims=False), reached).result()
+    return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.fix) if measured.passes else measured
+
+
+@dataclass
+class _Walk:
+    needs: Needs
+    reached_before: Callable[[str, str], bool]
+
+    def __post_init__(self) -> None:
+        self._plan, self._room, self._done = self.needs.plan, Room.at_first(self.needs), set[tuple[str, str]]()
+        self._now, self._soak_ends, self._control_planes = 0.0, dict[str, float](), dict[str, float]()
+        # An app that no phase commits is left to its operator.
+        items = (item for phase in self._plan.phases for row in phase.items for item in row)
+        ahead = {item.subject for item in items if _includes(item, "committed") and not self.reached_before(item.subject, "committed")}
+        self._room.uncommitted = frozenset(app for app in self.needs.apps if f"app/{app}" in ahead)
+
+    def result(self) -> CheckResult:
+        accepted = ""
+        for phase in self._plan.phases:
+            for row in phase.items:
+                for item in self._steps(row):
+                    try:
+                        self._take(item)
+                    except ObstacleError as obstacle:
+                        what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
+                        if ORDER_WORKS not in phase.accept:
+                            return block(what, obstacle.ways_out, cluster="both")
+                        accepted = accepted or f"{phase.id} accepts that {what}"
+                    self._done.add((item.subject, item.to))
+                self._now = max([self._now, *(self._soak_ends.get(item.subject, 0.0) for item in row if _includes(item, "committed"))])
+            self._now += phase.soak
+        if doubts := "; ".join(filter(None, (accepted, self._two_control_planes()))):
+            return warn(doubts, cluster="both")
+        return ok("both clusters have room at each point of the plan", cluster="both")
+
+    def _steps(self, row: Sequence[PhaseItem]) -> list[PhaseItem]:
+        """The apps of a row all have the Pods of their copies before one moves, and all move before one is committed."""
+        apps = [item for item in row if item.subject.startswith("app/") and item.subject[4:] in self.needs.apps]
+        early = [item for item in apps if self.needs.apps[item.subject[4:]].copies and len(apps) > 1]
+        rounds = (("prepared", early), ("started", apps), ("prepared", apps if self._plan.all_at_once is None else []), ("committed", apps))
+        steps = [replace(item, to=state) for state, items in rounds for item in items if _includes(item, state)]
+        return [*(item for item in row if not item.subject.startswith("app/")), *steps]
+
+    def _take(self, item: PhaseItem) -> None:
+        kind, _, name = item.subject.partition("/")
+        if kind == "app":
+            {"prepared": self._room.prepare, "started": self._room.move, "committed": self._room.commit}[item.to](name)
+            if item.to == "started":
+                self._soak_ends.setdefault(item.subject, self._now + self._plan.apps[name].soak)
+        elif kind == "node":
+            self._convert(name, item.to)
+
+    def _convert(self, machine: str, state: str) -> None:
+        node, room = self._plan.nodes[machine], self._room
+        if is_control_plane := node.becomes == "controlplane":
+            self._control_planes.setdefault(machine, self._now)
+        if state == "joined":
+            room.join(machine, is_control_plane=is_control_plane)
+            if not self._control_planes and not self.needs.joined:
+                raise ObstacleError(f"{machine} becomes a worker, and Talos has no control plane yet", "convert a control plane first")
+        if self._plan.all_at_once is None and node.new is None and state != "k3s":
+            is_unused = k3s_is_unused(self._plan, self.needs.assignment, self._reached)
+            room.leave(machine, lambda group, pod: is_unused or is_among(node.accept_waiting, group, pod))
+
+    def _reached(self, subject: str, state: str) -> bool:
+        return (subject, state) in self._done or self.reached_before(subject, state)
+
+    def _two_control_planes(self) -> str:
+        joins = [*self._control_planes.values()] if not self.needs.joined else []
+        if len(joins) == _FRAGILE:
+            return TWO_CONTROL_PLANES.format("good")
+        return TWO_CONTROL_PLANES.format(duration(joins[2] - joins[1])) if len(joins) > _FRAGILE and joins[2] > joins[1] else ""
+
+
+def _includes(item: PhaseItem, state: str) -> bool:
+    return item.subject.startswith("app/") and STATES.index(item.to) >= STATES.index(state)

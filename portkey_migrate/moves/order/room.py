@@ -1,0 +1,203 @@
+"""Both clusters at one point of a plan. `migrate init` and `migrate preflight` take them through the same steps.
+
+Kubernetes moves no running Pod to a new machine, so each Pod stays where it was placed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from portkey_migrate.apps.assignment.objects import has_prefix
+from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.sizes import MIB
+from portkey_migrate.core.text import listed
+from portkey_migrate.moves.order.needs import CONTROL_PLANE, Needs, Pod
+from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS, RESOURCES
+
+_RELAY, _COPY = requests_of({"spec": {"containers": [{"resources": RESOURCES}]}}), {"cpu": 0.01, "memory": 64 * MIB, "pods": 1}
+_WORDS = {"cpu": "processor", "pods": "number of Pods", "ephemeral-storage": "disk"}
+_AT_ONCE = "move everything at once (`migrate init --strategy all-at-once`)"
+#: What Pods are for, and their app; "": they have none.
+Group = tuple[str, str]
+PODS, _RELAYS, _COPIES = "Pods", "relays", "copies"
+
+
+class ObstacleError(Exception):
+    """Why a plan cannot go on, and what its owner can do."""
+
+    def __init__(self, what: str, ways_out: str) -> None:
+        super().__init__(what)
+        self.what, self.ways_out = what, ways_out
+
+
+@dataclass
+class Cluster:
+    """What is free on each machine, and where the Pods are."""
+
+    name: str
+    free: dict[str, Resources]
+    pods: dict[Group, tuple[Pod, ...]] = field(default_factory=dict)
+
+    def copy(self) -> Cluster:
+        return replace(self, free=dict(self.free), pods=dict(self.pods))
+
+    def add(self, group: Group, pods: Sequence[Pod]) -> None:
+        for pod in sorted(pods, key=_difficulty):
+            if why := self.place(group, pod):
+                what = f"{self.name} ({listed([*self.free]) or 'no machine'}) has no room for {_described(group, pod)}: {why}"
+                raise ObstacleError(what, f"convert a machine earlier, add one, lower the requests or replicas of apps, or {_AT_ONCE}")
+
+    def place(self, group: Group, pod: Pod) -> str:
+        """Puts a Pod where most is free, as the scheduler does. Returns what is short, if it fits nowhere."""
+        taken = {other.node for other in self.pods.get(group, ()) if other.workload == pod.workload} if pod.is_apart else ()
+        short = {name: lacking(free, pod.requests) for name, free in self.free.items() if name in pod.machines and name not in taken}
+        if fitting := [name for name, keys in short.items() if not keys]:
+            self.put(group, pod._replace(node=max(fitting, key=lambda name: [self.free[name].get(key, 0) for key in ("memory", "pods")])))
+            return ""
+        if not short:
+            return "each of its Pods needs a machine of its own" if taken else "no machine has the labels, taints and devices for it"
+        return ", ".join(sorted({_WORDS.get(key, key) for keys in short.values() for key in keys}))
+
+    def put(self, group: Group, pod: Pod) -> None:
+        self.free[pod.node] = without(self.free[pod.node], pod.requests)
+        self.pods[group] = (*self.pods.get(group, ()), pod)
+
+    def remove(self, group: Group) -> None:
+        for pod in self.pods.pop(group, ()):
+            self.free[pod.node] = without(self.free[pod.node], {key: -amount for key, amount in pod.requests.items()})
+
+    def drain(self, machine: str) -> list[tuple[Group, Pod, str]]:
+        """Takes a machine away. Returns the Pods that fit nowhere else, each with the reason."""
+        del self.free[machine]
+        moving = [(group, pod) for group, pods in self.pods.items() for pod in pods if pod.node == machine]
+        self.pods = {group: tuple(pod for pod in pods if pod.node != machine) for group, pods in self.pods.items()}
+        return [(group, pod, why) for group, pod in sorted(moving, key=lambda pair: _difficulty(pair[1])) if (why := self.place(group, pod))]
+
+
+def _difficulty(pod: Pod) -> tuple[int, float]:
+    return len(pod.machines), -pod.requests.get("memory", 0.0)
+
+
+def _described(group: Group, pod: Pod) -> str:
+    kind, app = group
+    if kind == PODS:
+        return f"{pod.workload.kind} {pod.workload.namespace}/{pod.workload.name}"
+    return f"the {kind} of {app}" if app else "the entrance"
+
+
+@dataclass
+class Room:
+    """Each step raises `ObstacleError`, and does nothing if it was taken before."""
+
+    needs: Needs
+    k3s: Cluster
+    talos: Cluster
+    uncommitted: frozenset[str]
+    prepared: frozenset[str] = frozenset()
+
+    @classmethod
+    def at_first(cls, needs: Needs) -> Room:
+        k3s, joined = Cluster("K3s", dict(needs.k3s)), [place.node["metadata"]["name"] for place in needs.joined]
+        pods = [((PODS, name), pod) for name, app in {"": needs.others, **needs.apps}.items() for pod in app.on_k3s]
+        for group, pod in sorted(pods, key=lambda pair: (not pair[1].node, _difficulty(pair[1]))):
+            (k3s.put if pod.node else k3s.place)(group, pod)
+        return cls(needs, k3s, Cluster("Talos", {name: needs.talos[name] for name in joined}), frozenset(needs.apps))
+
+    def copy(self) -> Room:
+        return replace(self, k3s=self.k3s.copy(), talos=self.talos.copy())
+
+    # ---- machines ----
+
+    def kept_by(self, machine: str) -> dict[str, str]:
+        """The apps whose data keeps a machine in K3s, each with some of that data. Longhorn needs only one healthy replica."""
+        staying = self.k3s.free.keys() - {machine}
+        data = ((app, data) for app in sorted(self.uncommitted) for data in self.needs.apps[app].data if machine in data.machines)
+        return {app: data.what + _of_replicas(data.replicas) for app, data in data if staying.isdisjoint(data.replicas or ())}
+
+    def leave(self, machine: str, may_wait: Callable[[Group, Pod], bool]) -> list[str]:
+        """Takes a machine out of K3s. Returns the apps, or the namespaces of other Pods, that wait from then on."""
+        if machine not in self.k3s.free:
+            return []
+        if kept := self.kept_by(machine):
+            raise self._has_data(machine, kept)
+        servers = self.needs.servers & self.k3s.free.keys()
+        if self.needs.servers and not servers:
+            raise ObstacleError(f"K3s has ended with its last server, and cannot drain {machine}", "convert a server last")
+        if servers == {machine} and self.uncommitted:
+            raise ObstacleError(f"K3s would end with {machine}, and still has {listed(sorted(self.uncommitted))}", "convert this server last")
+        waiting = [(group, pod, why) for group, pod, why in self.k3s.drain(machine) if self.k3s.free and servers != {machine}]
+        for group, pod, why in waiting:
+            if not may_wait(group, pod):
+                what = f"K3s ({listed([*self.k3s.free])}) has no room for {_described(group, pod)}: {why}"
+                raise ObstacleError(what, f"commit more apps first, name what may be down in `accept-waiting`, add a machine, or {_AT_ONCE}")
+        return sorted({app or pod.workload.namespace for (_, app), pod, _ in waiting})
+
+    def _has_data(self, machine: str, kept: Mapping[str, str]) -> ObstacleError:
+        what = f"{machine} has data of {listed([*kept])}, such as {next(iter(kept.values()))}"
+        ways_out = f"give this data a place or a healthy replica on another machine, add a machine for Talos, or {_AT_ONCE}"
+        if self.talos.free:
+            return ObstacleError(what, f"commit these apps first, {ways_out}")
+        if all(map(self.kept_by, self.k3s.free)):
+            what += ". Each other machine has data too" + (f", and Ceph runs on {listed(sorted(self.needs.ceph))}" if self.needs.ceph else "")
+        return ObstacleError(what, ways_out)
+
+    def join(self, machine: str, *, is_control_plane: bool) -> None:
+        self.talos.free.setdefault(machine, without(self.needs.talos[machine], CONTROL_PLANE if is_control_plane else {}))
+
+    # ---- apps ----
+
+    def prepare(self, app: str) -> None:
+        if app in self.prepared:
+            return
+        if not self.prepared:
+            self.talos.add((PODS, ""), self.needs.others.on_talos)
+            self._add_own((_RELAYS, ""), ENTRANCE_REPLICAS * any(other.relays for other in self.needs.apps.values()), self.k3s, self.talos)
+            for name in sorted(self.uncommitted - {app}):
+                self._add_own((_RELAYS, name), self.needs.apps[name].stand_in, self.talos)
+        self._add_own((_RELAYS, app), self.needs.apps[app].relays, self.k3s, self.talos)
+        self._add_own((_COPIES, app), self.needs.apps[app].copies, self.k3s, self.talos)
+        self.prepared |= {app}
+
+    def _add_own(self, group: Group, count: int, *clusters: Cluster) -> None:
+        for cluster in (cluster for cluster in clusters if group not in cluster.pods):
+            pod = Pod(ObjectKey("Pod", "", ""), _COPY if group[0] == _COPIES else _RELAY, self.needs.open_machines[cluster is self.talos])
+            cluster.add(group, [pod] * count)
+
+    def move(self, app: str) -> None:
+        """Its room on K3s stays taken until the commit, so that it can return."""
+        if (PODS, app) in self.talos.pods:
+            return
+        for pod in self.needs.apps[app].on_talos:
+            if self.talos.free and pod.machines.isdisjoint(self.talos.free):
+                raise self._lacks_machine(app, sorted(pod.machines))
+        self.prepare(app)
+        self.k3s.remove((_COPIES, app))
+        self.talos.remove((_COPIES, app))
+        self.talos.add((PODS, app), self.needs.apps[app].on_talos)
+
+    def _lacks_machine(self, app: str, machines: Sequence[str]) -> ObstacleError:
+        other = "let another machine stand for it (`node-names`) or have its labels, change the selector of the app"
+        if not machines:
+            return ObstacleError(f"{app} needs labels, taints or devices that no machine of Talos has", other)
+        what = f"{app} needs the labels or devices of {listed(machines)}"
+        if all(app in self.kept_by(machine) for machine in machines):
+            return ObstacleError(f"{what}, where its own data keeps K3s", f"{other}, put its data elsewhere first, or {_AT_ONCE}")
+        return ObstacleError(
+            f"{what}, where Talos does not run yet", f"convert that machine first unless it is the last server, {other}, or {_AT_ONCE}"
+        )
+
+    def commit(self, app: str) -> None:
+        self.k3s.remove((PODS, app))
+        self.talos.remove((_RELAYS, app))
+        self.uncommitted -= {app}
+
+
+def _of_replicas(replicas: Collection[str] | None) -> str:
+    return "" if replicas is None else " (its last healthy replica)" if replicas else " (no healthy replica is known)"
+
+
+def is_among(names: Collection[str], group: Group, pod: Pod) -> bool:
+    """Whether `accept-waiting` names the app, the namespace or the workload of a Pod."""
+    return group[1] in names or any(has_prefix(part, name) for part in pod.workload[1:] for name in names)

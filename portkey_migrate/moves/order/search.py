@@ -1,0 +1,199 @@
+"""Finds an order of machines and apps with few soaks in a row. It tries the best few orders at each wave, not all."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import combinations, islice, product
+from typing import NamedTuple
+
+from portkey_migrate.moves.order.needs import Needs, Pod
+from portkey_migrate.moves.order.room import PODS, Group, ObstacleError, Room, is_among
+
+_TRIED = 6  # orders that are continued after a wave, and machines with which each can go on
+_FEW_WAVES = 4
+
+
+class Wave(NamedTuple):
+    """Machines that are converted one after the other, and the apps that then move and soak side by side."""
+
+    machines: tuple[str, ...]
+    apps: tuple[str, ...]
+
+
+class Order(NamedTuple):
+    """The last wave has no apps: K3s ends with its machines."""
+
+    waves: Sequence[Wave]
+    control_planes: Sequence[str]
+    waiting: Mapping[str, Sequence[str]]  # by machine: what is down from its drain on
+    obstacle: str = ""  # with the ways out; "": the order works
+
+    @property
+    def machines(self) -> list[str]:
+        return [machine for wave in self.waves for machine in wave.machines]
+
+    @property
+    def soaks_with_two_control_planes(self) -> int:
+        joins = [n for n, wave in enumerate(self.waves) for machine in wave.machines if machine in self.control_planes]
+        return joins[-1] - joins[1] if joins[1:] else 0
+
+
+class _Begun(NamedTuple):
+    """The beginning of an order."""
+
+    room: Room
+    waves: tuple[Wave, ...]
+    waiting: Mapping[str, Sequence[str]]
+    machines: tuple[str, ...] = ()  # of the next wave
+
+
+@dataclass(frozen=True)
+class Search:
+    """Each list has the preferred order. `machines` are those to convert, and end with the server that should stay longest."""
+
+    needs: Needs
+    machines: Sequence[str]
+    apps: Sequence[str]
+    first_apps: Sequence[str]  # one of them soaks alone; (): none does
+    lets_wait: bool = False
+
+    def order(self) -> Order:
+        """If none works, the one that gets furthest. A size that was not measured is given up first, and an app is down only as the last resort."""
+        lenient, best = replace(self.needs, counts_claims=False), []
+        for lets_wait, needs in product((False, True), (self.needs, lenient)):
+            for first_apps in (self.first_apps, ()):
+                best.append(replace(self, needs=needs, first_apps=first_apps, lets_wait=lets_wait).furthest())
+                if not best[-1].room.uncommitted and len(best[-1].waves) <= _FEW_WAVES:
+                    break
+            if not all(begun.room.uncommitted for begun in best):
+                break
+        begun = min(best, key=lambda begun: (len(begun.room.uncommitted), max(len(begun.waves), _FEW_WAVES)))
+        order = self._completed(begun)
+        return order._replace(obstacle=_obstacle(order, begun.room.needs if not begun.room.uncommitted else lenient))
+
+    def without_counting(self) -> Order:
+        """The order if the room on Talos is not known, or if everything moves at once."""
+        first = sorted(self.machines[:-1] or self.machines, key=lambda name: name not in self.needs.servers)[:1]
+        return self._completed(_Begun(Room.at_first(self.needs), (Wave(tuple(first), tuple(self.first_apps[:1])),), {}))
+
+    def furthest(self) -> _Begun:
+        level = [best := _Begun(Room.at_first(self.needs), (), {})]
+        while level and best.room.uncommitted:
+            found = sorted((longer for begun in level for longer in self._longer(begun)), key=self._cost, reverse=True)
+            level = sorted({frozenset(begun.room.talos.free): begun for begun in found}.values(), key=self._cost)[:_TRIED]
+            best = min([best, *level], key=lambda begun: len(begun.room.uncommitted))
+        return best
+
+    def _cost(self, begun: _Begun) -> tuple[object, ...]:
+        order, early = self._completed(begun), [self.machines.index(name) for wave in begun.waves for name in wave.machines]
+        return (
+            len(begun.room.uncommitted),
+            sum(map(len, begun.waiting.values())),
+            order.soaks_with_two_control_planes,
+            len(self.machines) - 1 in early,
+            len({*order.control_planes} - self.needs.servers),
+            len(early),
+            early,
+        )
+
+    # ---- one more wave ----
+
+    def _longer(self, begun: _Begun) -> Iterator[_Begun]:
+        """No further machine is converted once a wave has all that it should."""
+
+        def suffices(found: Sequence[_Begun]) -> bool:
+            return any(not longer.room.uncommitted or (self.first_apps and not begun.waves) for longer in found)
+
+        yield from (found := [*self._waves(begun)])
+        leads = self.machines if begun.waves else sorted(self.machines, key=lambda name: name not in self.needs.servers)
+        for converted in islice(self._conversions(begun, leads), 0 if suffices(found) else _TRIED):
+            further: _Begun | None = converted
+            while further is not None:
+                yield from (found := [*self._waves(further)])
+                further = None if suffices(found) else next(self._conversions(further, self.machines), None)
+
+    def _conversions(self, begun: _Begun, machines: Sequence[str]) -> Iterator[_Begun]:
+        """The roles are chosen at the end, so each machine keeps room for a control plane."""
+        for machine in (machine for machine in machines if machine in begun.room.k3s.free):
+            with suppress(ObstacleError):
+                room = begun.room.copy()
+                waiting = room.leave(machine, partial(self._has_to_wait, room, machine))
+                room.join(machine, is_control_plane=True)
+                yield _Begun(room, begun.waves, {**begun.waiting, machine: waiting}, (*begun.machines, machine))
+
+    def _has_to_wait(self, room: Room, machine: str, group: Group, pod: Pod) -> bool:
+        """Whether a Pod needs this machine, and its app could not move before. Mere lack of room lets nothing wait."""
+        kind, app = group
+        if not self.lets_wait or kind != PODS or pod.machines >= self.needs.open_machines[0]:
+            return False
+        pods = self.needs.apps[app].on_talos if app else ()
+        return not app or any(machine in copy.machines and copy.machines.isdisjoint(room.talos.free) for copy in pods)
+
+    def _waves(self, begun: _Begun) -> Iterator[_Begun]:
+        """Apps that are down go first. If not all others fit, it matters which go: the demanding ones, or those that free a machine."""
+        room, left = begun.room, [app for app in self.apps if app in begun.room.uncommitted]
+        down = [app for app in left if any(app in begun.waiting[machine] for machine in begun.machines)]
+        if not room.talos.free:
+            return
+        if self.first_apps and not begun.waves:
+            yield from islice(filter(None, (self._wave(begun, down, [app]) for app in down or self.first_apps)), 1)
+            return
+        freeing = sorted(filter(None, map(room.kept_by, room.k3s.free)), key=len)
+        for first in dict.fromkeys(map(tuple, ((), sorted(left, key=self._demands), *freeing[:_TRIED]))):
+            if (longer := self._wave(begun, down, [*first, *left])) is not None:
+                yield longer
+                if not longer.room.uncommitted:
+                    return
+
+    def _demands(self, app: str) -> tuple[int, float]:
+        pods = self.needs.apps[app].on_talos
+        return min((len(pod.machines) for pod in pods), default=0), -sum(pod.requests.get("memory", 0.0) for pod in pods)
+
+    def _wave(self, begun: _Begun, down: Sequence[str], apps: Sequence[str]) -> _Begun | None:
+        room, moved = begun.room, []
+        for app in dict.fromkeys([*down, *apps]):
+            with suppress(ObstacleError):
+                (tried := room.copy()).move(app)
+                room = tried
+                moved.append(app)
+        for app in moved:
+            room.commit(app)
+        return _Begun(room, (*begun.waves, Wave(begun.machines, tuple(moved))), begun.waiting) if moved and {*down} <= {*moved} else None
+
+    # ---- the whole order ----
+
+    def _completed(self, begun: _Begun) -> Order:
+        """Apps that have found no place end the last wave, where the plan then stops."""
+        waves = [*begun.waves] or [Wave((min(self.machines[:-1], key=lambda name: len(begun.room.kept_by(name))),), tuple(self.first_apps[:1]))]
+        if left := tuple(app for app in self.apps if app in begun.room.uncommitted and app not in waves[0].apps):
+            last = waves.pop() if len(waves) > 1 else Wave((), ())
+            waves.append(last._replace(apps=last.apps + left))
+        waves.append(Wave(tuple(name for name in self.machines if not any(name in wave.machines for wave in waves)), ()))
+        return Order(waves, self._control_planes(waves), begun.waiting)
+
+    def _control_planes(self, waves: Sequence[Wave]) -> list[str]:
+        """One or three. With two, etcd stops when either is lost (facts/etcd#two-members), so the second and the third join in one wave."""
+        joins = {machine: n for n, wave in enumerate(waves) for machine in wave.machines}
+        pairs = combinations([*joins][1:], 2)
+        return [*[*joins][:1], *min(pairs, key=lambda pair: (joins[pair[1]] - joins[pair[0]], len({*pair} - self.needs.servers)), default=())]
+
+
+def _obstacle(order: Order, needs: Needs) -> str:
+    room, subject = Room.at_first(needs), ""
+    try:
+        for wave in order.waves[:-1]:
+            for machine in wave.machines:
+                subject = f"node/{machine}"
+                room.leave(machine, partial(is_among, order.waiting.get(machine, ())))
+                room.join(machine, is_control_plane=machine in order.control_planes)
+            for app in wave.apps:
+                subject = f"app/{app}"
+                room.move(app)
+            for app in wave.apps:
+                room.commit(app)
+    except ObstacleError as obstacle:
+        return f"No order was found that works. The plan stops at {subject}: {obstacle.what}. You can {obstacle.ways_out}."
+    return ""

@@ -1,0 +1,130 @@
+"""The order that `migrate init` writes, and what `plan-can-finish` says about it or about one that was written by hand."""
+
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate.apps.nodes.placement import Place
+from portkey_migrate.core.sizes import GIB
+from tests.moves.order.homes import HOSTNAME, App, Machine, Planned
+from tests.support.manifests import claim, manifest, website, workload
+
+THREE = (Machine("server", is_server=True), Machine("small"), Machine("strong", has_gpu=True))
+SIX = [Machine(f"{role}{n}", is_server=role == "server") for role in ("agent", "server") for n in (1, 2, 3)]
+FARM = ("ants", "bees", "cows")
+
+
+def test_apps_that_do_not_fit_on_the_first_machine_get_a_second_one(tmp_path):
+    planned = Planned(tmp_path, *THREE, *(App(name, 1 / 16, 40) for name in FARM))
+    assert planned.order == ["small", "ants", "strong", "bees", "cows", "server"]
+    assert planned.proof().verdict == "warn"
+    assert all("two control planes for 2d" in text for text in (planned.written, planned.proof().message))
+
+
+def test_apps_that_need_all_machines_are_named_as_the_obstacle(tmp_path):
+    planned = Planned(tmp_path, *THREE, *(App(name, 1 / 8, 40) for name in FARM))
+    assert planned.proof().verdict == "block"
+    assert all("Talos (small) has no room for Deployment bees/bees: memory" in text for text in (planned.written, planned.proof().message))
+    assert "accept" not in planned.written
+
+
+@pytest.mark.parametrize(("replicas", "verdict"), [(40, "ok"), (60, "block")])
+def test_room_of_all_machines_counts_if_everything_moves_at_once(tmp_path, replicas, verdict):
+    assert Planned(tmp_path, *THREE, *(App(name, 1 / 8, replicas) for name in FARM), all_at_once=True).proof().verdict == verdict
+
+
+def test_app_follows_the_only_machine_with_its_label_at_once_if_its_owner_agrees(tmp_path):
+    planned = Planned(tmp_path, *THREE, App("blog"), App("encoder", needs_gpu=True))
+    assert planned.order[:2] == ["strong", "encoder"]
+    assert "accept-waiting: { decide: [[encoder], []] }" in planned.written
+    assert planned.proof().verdict == "ok"
+    planned.plan.nodes["strong"] = replace(planned.plan.nodes["strong"], accept_waiting=())
+    assert "stops at node/strong" in planned.proof().message
+
+
+def test_no_app_is_down_if_two_machines_have_its_label(tmp_path):
+    planned = Planned(tmp_path, *THREE, Machine("twin", has_gpu=True), App("encoder", needs_gpu=True))
+    assert (planned.order[:2], "accept" in planned.written) == (["strong", "encoder"], False)
+
+
+def test_app_that_needs_the_machine_with_its_data_is_offered_the_ways_out(tmp_path):
+    planned = Planned(tmp_path, *THREE, App("blog"), App("films", data_on="strong", needs_gpu=True))
+    assert "films needs the labels or devices of strong, where its own data keeps K3s. You can " in planned.written
+    assert planned.proof().verdict == "block"
+
+
+def test_another_machine_can_stand_for_the_one_that_an_app_selects(tmp_path):
+    planned = Planned(tmp_path, *THREE, App("films", data_on="strong", pods={"nodeSelector": {HOSTNAME: "strong"}}))
+    for names, verdict in (({}, "block"), ({"strong": "small"}, "ok")):
+        planned.plan = replace(planned.plan, node_names=names)
+        assert planned.proof().verdict == verdict
+
+
+def test_servers_become_the_control_planes_and_sixty_apps_soak_side_by_side(tmp_path):
+    planned = Planned(tmp_path, *SIX, *(App(f"app{n}", data_on=f"agent{n % 2 + 1}") for n in range(60)))
+    assert (planned.control_planes, planned.soaks, planned.proof().verdict) == (["server1", "server2", "server3"], 2, "ok")
+
+
+def test_agent_joins_before_the_first_app_if_the_servers_take_no_pods(tmp_path):
+    planned = Planned(tmp_path, *(replace(machine, is_tainted=machine.is_server) for machine in SIX), App("blog"))
+    assert planned.order[:3] == ["server1", "agent1", "blog"]
+
+
+def test_small_app_goes_first_and_those_of_one_kustomization_stay_together(tmp_path):
+    shared = [App("atlas", kustomization="all"), App("zoo", data_on="server", size=9, kustomization="all")]
+    own = [App("blog"), App("mail", data_on="server", size=5), App("notes", data_on="server")]
+    planned = Planned(tmp_path, *THREE, *shared, *own, manifest("Kustomization.kustomize.toolkit.fluxcd.io/flux-system/all"))
+    assert planned.order[1:6] == ["notes", "blog", "mail", "atlas", "zoo"]
+
+
+def test_platform_takes_room_on_talos(tmp_path):
+    platform = workload("Deployment/cert-manager/cert-manager", image="quay.io/jetstack/cert-manager-controller:v1.19.0")
+    platform["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"memory": "3Gi"}}
+    assert Planned(tmp_path / "bare", *THREE, App("blog", 4)).order[:2] == ["small", "blog"]
+    assert Planned(tmp_path / "full", *THREE, App("blog", 4), platform).order[:3] == ["small", "strong", "blog"]
+
+
+def test_pods_that_avoid_each_other_get_a_machine_each(tmp_path):
+    term = {"topologyKey": HOSTNAME, "labelSelector": {"matchLabels": {"app": "dns"}}}
+    apart = {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+    assert Planned(tmp_path, *SIX, App("dns", replicas=3, pods=apart)).order.index("dns") == 3
+
+
+def test_only_a_measured_volume_blocks(tmp_path):
+    planned = Planned(tmp_path, *THREE, App("films", data_on="server", size=500))
+    results = [planned.proof(sizes=sizes).verdict for sizes in ({}, {"films/data": 50 * GIB}, {"films/data": 300 * GIB})]
+    assert results == ["warn", "ok", "block"]
+
+
+def test_longhorn_without_known_replicas_is_the_obstacle(tmp_path):
+    planned = Planned(tmp_path, *THREE, *website("notes", "notes", claims=["data"]), *claim("notes", "data", csi={"driver": "driver.longhorn.io"}))
+    assert all("no healthy replica is known" in text for text in (planned.written, planned.proof().message))
+
+
+def test_room_of_an_existing_talos_is_what_its_pods_have_left(tmp_path):
+    planned, (node,) = Planned(tmp_path, THREE[0], App("blog", 2)), Machine("cellar").manifests()
+    assert [planned.proof(joined=[Place(node, {"memory": free * GIB})]).verdict for free in (1, 3)] == ["block", "ok"]
+    assert planned.proof(joined=[Place(node, {"memory": GIB})], moved=["blog"]).verdict == "ok"
+
+
+@pytest.mark.parametrize(
+    ("rows", "subject", "why"),
+    [
+        ("[node: small, app: blog, app: notes]", "app/notes", "Talos (small) has no room for Deployment notes/notes: memory"),
+        ("[node: small, {app: notes, to: protected}, node: strong, app: notes]", "node/strong", "strong has data of notes"),
+        ("[node: small, app: encoder, node: strong]", "app/encoder", "needs the labels or devices of strong, where Talos does not run yet"),
+        ("[node: server, app: blog]", "node/server", "K3s would end with server, and still has blog"),
+        ("[node: server, node: small]", "node/small", "K3s has ended"),
+        ("[node: small, node: strong, app: blog]", "node/strong", "K3s (server) has no room for"),
+    ],
+)
+def test_first_point_at_which_a_written_order_stops_is_named(tmp_path, rows, subject, why):
+    planned = Planned(tmp_path, *THREE, App("blog", 5), App("notes", 4, data_on="strong"), App("encoder", needs_gpu=True))
+    result = planned.rewrite(rows).proof()
+    assert (result.verdict, f"the plan stops at {subject} (phases/1-all.yaml:2)" in result.message) == ("block", True), result.message
+    assert why in result.message
+    assert planned.rewrite(rows + "\naccept: {plan-can-finish: a new machine arrives}").proof().verdict == "warn"
+
+
+def test_worker_cannot_be_the_first_machine(tmp_path):
+    assert "no control plane yet" in Planned(tmp_path, *SIX).rewrite("[node: agent1]").proof().message

@@ -11,12 +11,13 @@ from portkey_migrate.apps.assignment.pods import apps_of_pod
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.nodes.placement import device_of, place, places_of
+from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context, is_node_ready
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.text import count, listed, shell_word
 from portkey_migrate.machines.nodes import NodeStep
@@ -67,6 +68,10 @@ class Drain(_OfDrain):
             names = ", ".join(left["blocked"])
             return block(f"their disruption budgets forbid every eviction: {names}", f"kubectl get pdb -n {shell_word(names.partition('/')[0])}")
         waiting = [*left["pods"], *left["ending"]]
+        if not waiting and left.get("protected"):
+            why = f"Longhorn protects {', '.join(left['protected'])} while {self.node} has an attached volume or a last replica"
+            fix = f"{SHOW_REPLICAS}\nIf no app needs a last replica any more, {ALLOW_THE_DRAIN}"
+            return not_yet(why, None, "Longhorn to release the node", **{RETRY_AFTER: 2.0}).changed(fix=fix)
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
         return not_yet(
@@ -74,6 +79,7 @@ class Drain(_OfDrain):
             Ref(self.side, "Drain", "", ""),
             "Pods to end",
             left=waiting,
+            **{SEND_AGAIN: bool(left["pods"])},  # such as a Pod that Longhorn has released
         )
 
 

@@ -5,7 +5,9 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.core.items import Check
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.model import Change, Observation
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, SEND_AGAIN
+from portkey_migrate.machines.drain import Drain
 from portkey_migrate.machines.recipes import convert
 from tests.machines.k3s.test_machine_data import context_of, run
 from tests.machines.k3s.test_node_checks import budget
@@ -70,3 +72,11 @@ def test_replicas_are_read_again_after_the_drain(others):
 def test_pods_of_longhorn_are_not_placed_or_restarted(home, check, kind):
     home.source.put(pod("engines", owner=kind, volumes=[{"hostPath": {"path": "/dev"}}]), budget("engines"))
     assert run(home.context(), check).verdict == "ok"
+
+
+@pytest.mark.parametrize(("field", "evicts"), [("protected", False), ("pods", True)])
+def test_drain_waits_for_longhorn_and_then_evicts_its_pod(home, field, evicts):
+    context, step = home.context(), Drain("source", "metal2")
+    context.get = lambda _: Observation({"pods": [], "blocked": [], "ending": [], field: ["longhorn-system/engines"]})
+    result = step.verify(Change(step.ref(context), {}, {"pods": []}), context)
+    assert (result.verdict, result.values.get(SEND_AGAIN, False)) == ("not-yet", evicts)

@@ -12,7 +12,7 @@ from portkey_migrate.apps.nodes.machine_data import CLAIMS
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.objects.choice import proposed_kinds
 from portkey_migrate.apps.platform.carried import carried_settings
-from portkey_migrate.commands.inspection import gitops, installs
+from portkey_migrate.commands.inspection import gitops, installs, schematics
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.example import example_folder
 from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
@@ -41,7 +41,7 @@ def files(home: Home) -> dict[str, str]:
         name = f"{number}-{phase.name}"
         out[f"phases/{name}.yaml"] = _phase(phase, before)
         before = name
-    return out | dict(_manifests(home)) | gitops.files(home)
+    return out | dict(_manifests(home)) | dict(schematics.files(home)) | gitops.files(home)
 
 
 # ---- migration.yaml ----
@@ -83,7 +83,7 @@ def migration(home: Home) -> str:
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
     lines += _leave_behind(home)
-    if missing := [*left_out(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home)]:
+    if missing := [*left_out(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home), *schematics.doubts(home)]:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
     return _text(lines)
 
@@ -115,10 +115,9 @@ def _new_cluster(home: Home) -> Iterator[str]:
     yield entry("services", SERVICES)
     yield entry("talos", PROPOSED_TALOS)
     yield entry("kubernetes", _KUBERNETES)
-    platform = "nocloud" if any(machine.vm for machine in home.machines) else "metal"
-    example = f"factory.talos.dev/{platform}-installer/ID:{PROPOSED_TALOS}"
+    example = f"factory.talos.dev/{schematics.platform_of(home)}-installer/ID:{PROPOSED_TALOS}"
     yield "machines: # what each Talos machine gets; a node can have its own values"
-    yield "  " + entry("installer", decide(f"the installer image that factory.talos.dev shows for your machines, such as {example}"))
+    yield "  " + entry("installer", decide(f"the installer image with the ID of {schematics.SCHEMATIC}, such as {example}"))
     yield "  " + entry("gateway", decide("the address of your router"))
     yield "  " + entry("nameserver", decide("the address of your DNS server"))
     if any(machine.vm for machine in home.machines):

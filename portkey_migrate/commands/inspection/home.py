@@ -99,7 +99,8 @@ class Home:
         """Those that K3s needs longest come last: its servers, and of these the one through which the kubeconfig reaches it."""
         found = [_machine(node, self.apps, self.vms) for node in self.source.all("Node")]
         named = {machine for machine in found if {machine.address, machine.name} & {*self.api_addresses}}
-        return sorted(found, key=lambda machine: (machine.server, machine in named, len(machine.devices), machine.name))
+        needed = {app.nodes for app in self.apps}
+        return sorted(found, key=lambda machine: (machine.server, machine in named, (machine.name,) in needed, len(machine.devices), machine.name))
 
     @cached_property
     def order(self) -> Order:

@@ -76,8 +76,7 @@ class Search:
 
     def without_counting(self) -> Order:
         """The order if the room on Talos is not known, or if everything moves at once."""
-        first = sorted(self.machines[:-1] or self.machines, key=lambda name: name not in self.needs.servers)[:1]
-        return self._completed(_Begun(Room.at_first(self.needs), (Wave(tuple(first), tuple(self.first_apps[:1])),), {}))
+        return self._completed(_Begun(replace(Room.at_first(self.needs), uncommitted=frozenset()), (), {}))
 
     def furthest(self) -> _Begun:
         level = [best := _Begun(Room.at_first(self.needs), (), {})]
@@ -167,8 +166,12 @@ class Search:
 
     def _completed(self, begun: _Begun) -> Order:
         """Apps that have found no place end the last wave, where the plan then stops."""
-        waves = [*begun.waves] or [Wave((min(self.machines[:-1], key=lambda name: len(begun.room.kept_by(name))),), tuple(self.first_apps[:1]))]
-        if left := tuple(app for app in self.apps if app in begun.room.uncommitted and app not in waves[0].apps):
+        waves, servers = [*begun.waves], self.needs.servers
+        if not waves:
+            easiest = sorted(self.machines[:-1] or self.machines, key=lambda name: (len(begun.room.kept_by(name)), name not in servers))
+            waves.append(Wave(tuple(easiest[:1]), tuple(self.first_apps[:1])))
+        placed = {app for wave in waves for app in wave.apps}
+        if left := tuple(app for app in self.apps if app not in placed):
             last = waves.pop() if len(waves) > 1 else Wave((), ())
             waves.append(last._replace(apps=last.apps + left))
         waves.append(Wave(tuple(name for name in self.machines if not any(name in wave.machines for wave in waves)), ()))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
 from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
-from portkey_migrate.apps.assignment.platform_parts import image_name
+from portkey_migrate.apps.assignment.platform_parts import image_name, main_image
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.apps.nodes.machine_data import data_folders
@@ -26,6 +26,11 @@ _STORES = re.compile(
 )
 #: Words in the name or the image of a container that serves such a server.
 _BESIDE_A_STORE = re.compile(r"exporter|metrics|sentinel|backup|sidecar|agent|bouncer|logs?\b")
+#: Words in the name of such a server that do not say whose it is.
+_ROLE = re.compile(rf"{_STORES.pattern}|db|pg|database|cache|queue|broker|search|master|primary|server|cluster|deployment|\d+")
+#: Agents of which each cluster needs its own all the time, and folders that Talos lacks.
+_LOG_SHIPPERS = re.compile(r"/(promtail|alloy|grafana/agent|vector|fluent[\w-]*|filebeat|opentelemetry-collector[\w-]*)$")
+_NOT_ON_TALOS = re.compile(r"/(k3s|rancher|docker)\b")
 _PART_OF, _NAME = "app.kubernetes.io/part-of", "app.kubernetes.io/name"
 _NAME_LENGTH = 63
 _Place = TypeVar("_Place", bound=Hashable)
@@ -34,7 +39,7 @@ _Place = TypeVar("_Place", bound=Hashable)
 class Grouping:
     """Joins workloads to groups. Each rule joins the groups that the rules before it have left."""
 
-    def __init__(self, index: ObjectIndex, references: References, deployers: Deployers, platform: Collection[ObjectKey]) -> None:
+    def __init__(self, index: ObjectIndex, references: References, deployers: Deployers, platform: Mapping[ObjectKey, str]) -> None:
         self._index, self._references, self._deployers, self._platform = index, references, deployers, platform
         self._ways = Ways(index)
         # The members of a group share one list. A Pod without an owner cannot be started again, so it would only refuse its app.
@@ -55,6 +60,7 @@ class Grouping:
         self._join_stores()
         groups = self._groups_of(self._groups)
         names = [self._name(group) for group in groups]
+        agents = _collect((id(group), key) for key, product in self._platform.items() if product == "agent" and (group := self._app_of_agent(key)))
         counts, apps = Counter(names), dict[str, list[ObjectKey]]()
         for name, group in zip(names, groups, strict=True):
             wanted = unique = _valid(f"{name}-{group[0].namespace}") if counts[name] > 1 and name != group[0].namespace else name
@@ -62,7 +68,7 @@ class Grouping:
             while unique in apps:
                 number += 1
                 unique = f"{wanted[: _NAME_LENGTH - 6].rstrip('-')}-{number}"
-            apps[unique] = sorted(group)
+            apps[unique] = sorted([*group, *agents.get(id(group), ())])
         return dict(sorted(apps.items()))
 
     def _join(self, keys: Iterable[ObjectKey]) -> None:
@@ -112,13 +118,14 @@ class Grouping:
         return key.kind != "CronJob" and len(others) < len(programs) and (is_operated or all(map(_BESIDE_A_STORE.search, others)))
 
     def _join_stores(self) -> None:
-        """Joins a database or a cache with its only user. One that several apps use is an app of its own."""
+        """Joins a database or a cache with its users, if these are parts of one app. One that several apps use is an app of its own."""
         groups = self._groups_of(self._groups)
         stores = [group for group in groups if all(map(self._is_store, group))]
         in_store = {key for group in stores for key in group}
         others = [key for key in self._groups if key not in in_store]
         users = _collect((used, key) for key in others for used in (*self._references.calls_of(key), *self._references.companions[key]))
         named = _collect(((key.namespace, name), key) for key in others for name in (key.name, self._name(self._groups[key], key)))
+        readers = _collect((environment, key) for key in others for environment in self._environments([key]))
         neighbours = {place: self._groups_of(keys) for place, keys in _collect((key.namespace, key) for key in others).items()}
         for store in stores:
             namespace = store[0].namespace
@@ -126,9 +133,27 @@ class Grouping:
             callers = self._groups_of(key for used in offered for key in users.get(used, ()))
             namesakes = self._groups_of(next((named[namespace, name] for name in prefixes(store[0].name) if (namespace, name) in named), ()))
             is_public = any(self._routes[key] for key in store)
-            candidates = callers or namesakes or ([] if is_common_namespace(namespace) else neighbours.get(namespace, []))
-            if len(candidates) == 1 and candidates[0][0].namespace == namespace and (not is_public or self._shares_a_word(store, candidates[0])):
-                self._join([store[0], candidates[0][0]])
+            sharers = self._groups_of(key for environment in self._environments(store) for key in readers.get(environment, ()))
+            candidates = callers or namesakes or sharers or ([] if is_common_namespace(namespace) else neighbours.get(namespace, []))
+            if self._are_one_app(store, candidates) and (not is_public or self._shares_a_word(store, candidates[0])):
+                self._join([store[0], *(group[0] for group in candidates)])
+
+    def _are_one_app(self, store: Sequence[ObjectKey], users: Sequence[Sequence[ObjectKey]]) -> bool:
+        """Whether a store has one user in its namespace, or several that have its name or one environment, as after a Compose file."""
+        if {group[0].namespace for group in users} != {store[0].namespace}:
+            return False
+        words = {word for word in store[0].name.split("-") if not _ROLE.fullmatch(word)}
+        if words and all(any(words <= set(key.name.split("-")) for key in group) for group in users):
+            websites = (group for group in users if any(map(self._is_public, group)))
+            return len({self._deployers.release_of(group[0]) or self._sources[group[0]] for group in websites}) <= 1
+        readers = [*users, store] if is_common_namespace(store[0].namespace) else users
+        return len(users) == 1 or (bool(set.intersection(*map(self._environments, readers))) and self._serves_one_app(users, ()))
+
+    def _environments(self, group: Sequence[ObjectKey]) -> set[tuple[str, str]]:
+        """The namespace and the name of each ConfigMap and Secret from which workloads take all variables."""
+        containers = (container for key in group for pods in self._index.workloads[key] for container in pods.spec["containers"])
+        sources = (source for container in containers for source in container.get("envFrom") or ())
+        return {(group[0].namespace, value_at(source, "configMapRef.name") or value_at(source, "secretRef.name")) for source in sources}
 
     @staticmethod
     def _shares_a_word(store: Sequence[ObjectKey], group: Sequence[ObjectKey]) -> bool:
@@ -163,7 +188,8 @@ class Grouping:
         for namespace, keys in self._in_namespace.items():
             if is_common_namespace(namespace) or any(key in self._platform for key in keys):
                 continue
-            named = [group for group in self._groups_of(keys) if any(has_prefix(key.name, namespace) for key in group)]
+            names = (namespace, namespace.split("-", 1)[-1])  # some owners give each namespace a prefix, as in `svc-gallery`
+            named = [group for group in self._groups_of(keys) if any(has_prefix(key.name, name) for key in group for name in names)]
             loose = [key for key in keys if key not in self._names and not self._deployers.release_of(key) and (named or not self._sources[key])]
             groups = self._groups_of([*loose, *(group[0] for group in named[:1] if loose)])
             if groups and self._serves_one_app(groups, named):
@@ -181,6 +207,16 @@ class Grouping:
         return any(other.kind in ROUTE_KINDS for service in services for other in self._references.companions[service]) or any(
             value_at(self._index.objects[service], "spec.type") in ("LoadBalancer", "NodePort") for service in services
         )
+
+    def _app_of_agent(self, agent: ObjectKey) -> list[ObjectKey] | None:
+        """The only app that is deployed with a DaemonSet and shares its name. Plans that do not name the DaemonSet still leave it to the platform."""
+        pods = self._index.workloads[agent][0]
+        if _LOG_SHIPPERS.search(f"/{image_name(main_image(pods))}") or _NOT_ON_TALOS.search(str(pods.spec.get("volumes"))):
+            return None
+        beside = (key for key in self._in_namespace[agent.namespace] if key in self._groups and self._sources[key] == self._sources[agent])
+        name = agent.name.removeprefix("node-").rsplit("-", 1)[0]  # `node-agent` is no part of `node-red`
+        apps = self._groups_of(key for key in beside if has_prefix(key.name, name))
+        return apps[0] if len(apps) == 1 else None
 
     # ---- names ----
 

@@ -165,7 +165,8 @@ def tasks(home: Home) -> Iterator[Item]:
     known = {*_NOT_NEEDED, *firsts, *(component.name for component in COMPONENTS if component.repository)}
     others = [name for name in home.missing if name not in known]
     on_talos = {key.name for key in home.target.cluster} if home.target is not None else set()
-    others += sorted({key.name for key, product in home.assignment.platform.items() if product not in PRODUCTS} - on_talos)
+    unknown = (key for key, product in home.assignment.platform.items() if product not in PRODUCTS)
+    others += sorted({key.name for key in unknown if key.kind != "DaemonSet" or not home.assignment.places[key].apps} - on_talos)
     deployers = {home.assignment.deployers.release_of(key) for key, product in home.assignment.platform.items() if product in firsts}
     others += sorted({key.name for key in deployers - {release.deployer for release in found} if key is not None} - known)
     if others:

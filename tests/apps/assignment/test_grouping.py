@@ -189,3 +189,42 @@ def test_application_for_another_cluster_does_not_deploy_its_namesake_here():
     servers = {"home": "https://kubernetes.default.svc", "office": "https://office.example:6443"}
     applications = [manifest(f"Application/argocd/{name}", {"destination": {"server": server}}, status=status) for name, server in servers.items()]
     assert [key.name for key in proposed([*applications, *website("wiki", "wiki")]).apps["wiki"].deployed_by] == ["home"]
+
+
+@pytest.mark.parametrize("namespace", ["default", "svc-pictures"])
+@pytest.mark.parametrize(
+    ("prefix", "parts", "apps"),
+    [("gallery-", {"env": ["gallery-db:5432"]}, 1), ("", {"secrets": ["env"]}, 1), ("", {"env": ["db:5432"]}, 3)],
+)
+def test_database_stays_with_several_parts_that_have_its_name_or_its_environment(namespace, prefix, parts, apps):
+    parts = parts | of_kustomization("apps")
+    database = [workload(f"Deployment/{namespace}/{prefix}db", image="postgres:17", **parts), service(namespace, f"{prefix}db")]
+    users = [*website(namespace, f"{prefix}web", **parts), workload(f"Deployment/{namespace}/{prefix}worker", **parts)]
+    assert len(proposed([manifest("Kustomization/flux-system/apps"), *database, *users]).apps) == apps
+
+
+def test_database_does_not_join_websites_that_are_installed_separately():
+    database = [workload("StatefulSet/default/home-db", image="postgres:17", secrets=["env"]), service("default", "home-db")]
+    for names in (["home-shop", "home-wiki"], ["shop", "wiki"]):
+        users = [part for name in names for part in website("default", name, env=["home-db:5432"], secrets=["env"], **of_release("default", name))]
+        assert list(proposed([*database, *users]).apps) == ["home-db", *names]
+
+
+def test_namespace_with_a_prefix_holds_the_app_after_which_it_is_named():
+    labels = of_kustomization("apps")
+    parts = [*website("svc-papers", "papers", **labels), workload("Deployment/svc-papers/converter", **labels)]
+    assert workloads_by_app(proposed([manifest("Kustomization/flux-system/apps"), *parts])) == {"svc-papers": ["converter", "papers"]}
+
+
+@pytest.mark.parametrize(
+    ("name", "image", "folder", "joins"),
+    [
+        ("health-agent", "", "/run/udev", True),
+        ("other-agent", "", "/run/udev", False),
+        ("health-agent", "grafana/promtail:3", "/var/log", False),
+        ("health-agent", "", "/run/k3s/containerd", False),
+    ],
+)
+def test_agent_joins_its_app_unless_it_serves_k3s(name, image, folder, joins):
+    agent = workload(f"DaemonSet/tools/{name}", image=image, pods={"volumes": [{"name": "node", "hostPath": {"path": folder}}]})
+    assert place_of(proposed([agent, *website("tools", "health")]), f"DaemonSet/tools/{name}") == (("app", "health") if joins else ("platform",))

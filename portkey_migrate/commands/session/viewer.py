@@ -17,7 +17,7 @@ from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import sharing
-from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable, Usage
+from portkey_migrate.core.errors import Blocked, MigrateError, NoTarget, Refused, Unreachable, Usage
 from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.core.model.results import unknown, warn
@@ -84,15 +84,7 @@ class Viewer:
             of_apps = [record for app in apps for record in (*self._entry_checks(app, ahead), *self._written(app))]
             return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *self._of_machines(context), *of_apps]
         known = self.subjects.find(subject)
-        records = self._entry_checks(known)
-        if all(record.result.passes for record in records):
-            self._require_target(known)
-        return [*records, *self._written(known)]
-
-    def _require_target(self, known: Subject) -> None:
-        """Raises `NoTarget` for an app whose next move needs Talos before that exists: the checks of K3s alone do not allow it."""
-        if known.id.startswith("app/") and self.subjects.lifecycle(known).next(known.state) not in self.subjects.method(known).before_target:
-            _ = self.subjects.context(known).systems["target"]  # connects on first use
+        return [*self._entry_checks(known), *self._written(known)]
 
     def assignment(self) -> Assignment:
         """Where each object of K3s belongs."""
@@ -185,7 +177,14 @@ class Viewer:
 
     def rules(self, subject: str) -> dict[str, MigrateError | None]:
         """The rules of the subject's next move, such as its needs and its window, each with its refusal or None."""
-        return rules_ahead(self.subjects, self.subjects.find(subject))
+        known, context = self.subjects.find(subject), self.subjects.phase_context("K3s")
+        needs_target = known.kind == "app" and self.subjects.lifecycle(known).next(known.state) not in self.subjects.method(known).before_target
+        if needs_target and not context.has_target:
+            try:
+                _ = context.systems["target"]  # its error says how Talos comes to exist
+            except NoTarget as error:
+                return {"target-exists": error}
+        return rules_ahead(self.subjects, known)
 
     def checks_during_move(self, subject: str) -> list[str]:
         """The checks that can only run during the move, in their order. Empty if the subject cannot be moved as it is."""

@@ -80,13 +80,14 @@ def test_new_cluster_is_created_and_used(tmp_path: Path) -> None:
         prepare(operator)
         for command in ("status", "lint", "roles", "pin --replace --confirm two-apps", "pin"):
             assert operator.run_command(*command.split()).code == 0, operator.results[-1]
-        whole = operator.run_command("preflight")
-        assert (whole.code, "the target does not exist yet" in whole.out, whole.out.splitlines()[-1]) == (0, True, "Next: migrate advance")
-        for command in ("preflight app alpha", "advance app alpha"):
-            refused = operator.run_command(*command.split())
-            assert refused.code == 3, refused
-            assert "the target does not exist yet" in refused.err
-            assert refused.err.endswith(" migrate advance\n")
+        for command in ("preflight", "preflight app alpha"):
+            checked = operator.run_command(*command.split())
+            assert (checked.code, "Only K3s was checked" in checked.out, checked.out.splitlines()[-1]) == (0, True, "Next: migrate advance")
+        assert "refuses the move at present: the target does not exist yet" in checked.out
+        refused = operator.run_command("advance", "app", "alpha")
+        assert refused.code == 3, refused
+        assert "the target does not exist yet" in refused.err
+        assert refused.err.endswith(" migrate advance\n")
         install_new0(operator)
         advanced = operator.run_command("advance")
         assert advanced.code == 0, advanced

@@ -31,7 +31,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
         viewer.record_written(results, shared.state_folder)
         later = viewer.checks_during_move(wanted) if wanted else []
         rules = viewer.rules(wanted) if wanted else {}
-        without_target = wanted is None and not viewer.subjects.phase_context("K3s").has_target
+        without_target = (wanted is None or wanted.startswith("app/")) and not viewer.subjects.phase_context("K3s").has_target
         for refusal in filter(None, rules.values()):
             LabHints(shared.state_folder, viewer.connections).add_to_error(refusal)
     run_command.warn_unverified(shared.state_folder)

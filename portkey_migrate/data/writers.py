@@ -294,8 +294,8 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     who = f"the plan lets the app and {listed(permitted)} write" if permitted else "only the app writes"
     result = f"{who} to {', '.join(inventory.shares)}{f'; read by {listed(readers)}' if readers else ''}"
     if context.app is not None and not context.app.snapshot.run:
-        why = f"{result}. No snapshot is taken, so only your own backups have earlier versions of the files"
-        return warn(why, "set `snapshot` for the app in phases/apps.yaml", **values)
+        why = "no snapshot is taken of the app's shares, so only your own backups have earlier versions of the files"
+        return warn(why, "set `snapshot` for the app in phases/apps.yaml", access=result, **values)
     return ok(result, **values)
 
 

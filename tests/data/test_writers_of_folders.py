@@ -49,13 +49,14 @@ def test_running_pods_are_writers_and_ended_ones_are_not(clusters: Clusters, sid
     (clusters.source if side == "source" else clusters.target).put(*objects)
     result = check_by_id("folders-have-no-other-writers").run(clusters.context())
     named = ", ".join(f"{one} on the {side}" for one in writers)
-    assert result.message.startswith(f"{named} can also write to {FOLDER}" if writers else f"only the app writes to {FOLDER}")
+    access = result.message if writers else result.values["access"]
+    assert access.startswith(f"{named} can also write to {FOLDER}" if writers else f"only the app writes to {FOLDER}")
 
 
 def test_backup_of_the_app_is_no_other_writer(clusters: Clusters) -> None:
     clusters.inventory = replace(clusters.inventory, shares=(FOLDER,), backups=("jobs/files",))
     clusters.source.put(writing_pod("volsync-src-files-x", ("Job", "volsync-src-files")))
-    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).message.startswith("only the app writes")
+    assert check_by_id("folders-have-no-other-writers").run(clusters.context()).values["access"].startswith("only the app writes")
 
 
 def test_pods_of_the_app_are_no_other_writers(clusters: Clusters) -> None:

@@ -22,7 +22,7 @@ from portkey_migrate.core.cluster.names import CEPH_RBD
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
-from portkey_migrate.core.text import duration
+from portkey_migrate.core.text import duration, listed
 from portkey_migrate.data.discovery import Mount, list_mounts
 from portkey_migrate.moves.order.proof import TWO_CONTROL_PLANES
 from portkey_migrate.moves.order.search import Order
@@ -171,16 +171,14 @@ class Home:
 def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     """True sentences about the data of this home that its owner may not know, the most important first."""
     claims = [(app.name, claim) for app in home.apps for claim in app.claims]
-    unsaved = dict.fromkeys(app for app, claim in claims if not claim.backed_up)
-    if unsaved:
-        yield f"No backup was found for the data of {_listed(unsaved)}. Only backups by VolSync were looked for."
-    on_disks = [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]  # a `hostPath` may name no node
-    for node in dict.fromkeys(node for _, node in on_disks):
-        apps = dict.fromkeys(app for app, its_node in on_disks if its_node == node)
-        yield f"The data of {_listed(apps)} is only on the disk of {node or 'one machine'}. If that disk fails, it is lost."
-    deleted = dict.fromkeys(app for app, claim in claims if claim.deletes)
-    if deleted:
-        yield f"The data of {_listed(deleted)} is deleted when its volume claim is deleted (reclaim policy Delete)."
+    if unsaved := sorted({app for app, claim in claims if not claim.backed_up}):
+        yield f"No backup was found for the data of {listed(unsaved)}. Only backups by VolSync were looked for."
+    # A `hostPath` may name no node.
+    if on_disks := [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]:
+        apps, nodes = sorted({app for app, _ in on_disks}), sorted({node or "one machine" for _, node in on_disks})
+        yield f"The data of {listed(apps)} is only on the {'disks' if nodes[1:] else 'disk'} of {listed(nodes)}. A volume is lost if its disk fails."
+    if deleted := sorted({app for app, claim in claims if claim.deletes}):
+        yield f"The data of {listed(deleted)} is deleted when its volume claim is deleted (reclaim policy Delete)."
     yield from left_out(home, copied)
 
 

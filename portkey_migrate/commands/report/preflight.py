@@ -5,6 +5,7 @@ Failed checks are grouped by cause, because one fix often repairs many of them.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -94,6 +95,7 @@ def _by(fix: str) -> str:
 
 SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 _ORDER = {"block": 0, "unknown": 0, "not-yet": 0, "warn": 1, "ok": 2, "skip": 3}
+_MOST_VARIANTS = 3  # of a warning that each get a row
 
 
 class Preflight(NamedTuple):
@@ -181,9 +183,10 @@ class Preflight(NamedTuple):
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
         hints = [command for refusal in self._refusals.values() for command in words.commands(refusal.hint)]
+        warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
         return [
             *out,
-            Line("no check blocks the move" + (f", {count(len(self.warned_by), 'warning')}" if self.warned_by else ""), prefix="✔ "),
+            Line("no check blocks the move" + (f", {count(len(warnings), 'warning')}" if warnings else ""), prefix="✔ "),
             Command(hints[0] if hints else f"migrate advance {typed}".strip()),
         ]
 
@@ -199,7 +202,8 @@ class Preflight(NamedTuple):
         columns = (MARK_COLUMN, Column("RESULT"), *([Column("SUBJECT")] if many else []), Column("CHECK"), Column("DETAILS", folds=True, below=True))
         rows = []
         for record, *same in [[record] for record in shown] if wide else _same_warnings_together(shown):
-            others = f" (also {listed([other.subject for other in same])})" if same else ""
+            names, differ = listed([other.subject for other in same]), any(other.result.message != record.result.message for other in same)
+            others = f" (similar for {names}; -o wide lists each)" if differ else f" (also {names})" if same else ""
             details = record.result.message + (_values(record.result) if wide else others)
             rows.append((SYMBOLS[record.result.verdict], record.result.verdict, *([record.subject] if many else []), record.check, details))
         return [Line(), Table(columns, tuple(rows)), *passed]
@@ -220,9 +224,16 @@ def _measures(record: Any) -> bool:
 
 
 def _same_warnings_together(records: Sequence[Any]) -> list[list[Any]]:
+    """Warnings of a check have one cause if they are equal, or if many begin alike and have one fix. Each other result stays alone."""
+
+    def likeness(record: Any) -> tuple[str, ...]:
+        return record.check, record.result.fix, *record.result.message.split()[:3]
+
+    variants = Counter(alike for alike, _ in {(likeness(record), record.result.message) for record in records if record.result.verdict == "warn"})
     groups: dict[object, list[Any]] = {}
     for n, record in enumerate(records):
-        groups.setdefault((record.check, record.result.message) if record.result.verdict == "warn" else n, []).append(record)
+        cause = likeness(record) if variants[likeness(record)] > _MOST_VARIANTS else (record.check, record.result.message)
+        groups.setdefault(cause if record.result.verdict == "warn" else n, []).append(record)
     return list(groups.values())
 
 

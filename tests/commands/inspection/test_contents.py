@@ -45,16 +45,16 @@ def test_products_and_methods_of_a_home_with_the_parts_of_k3s(home_of: HomeOf) -
 
 def test_warnings_name_the_risks_for_the_data(home_of: HomeOf) -> None:
     backup, disk, policy = warnings(home_of("attic"))
-    assert "No backup was found for the data of notes, photos" in backup
-    assert "notes, photos is only on the disk of attic" in disk
-    assert "notes, photos is deleted when its volume claim is deleted" in policy
+    assert "No backup was found for the data of notes and photos" in backup
+    assert "notes and photos is only on the disk of attic" in disk
+    assert "notes and photos is deleted when its volume claim is deleted" in policy
 
 
 def test_host_path_without_a_node_is_on_one_disk_too():
     objects = copy.deepcopy(home("attic").source.objects)
     for volume in objects["PersistentVolume"]:
         volume["spec"] |= {"hostPath": volume["spec"].pop("local"), "nodeAffinity": None}
-    assert "notes, photos is only on the disk of one machine" in " ".join(warnings(replace(home("attic"), source=Contents(objects))))
+    assert "notes and photos is only on the disk of one machine" in " ".join(warnings(replace(home("attic"), source=Contents(objects))))
 
 
 def test_claims_that_no_workload_uses_are_named() -> None:

@@ -76,6 +76,14 @@ def test_preflight_lists_blocking_checks_first(width: int) -> None:
     check_golden(f"preflight-{width}.txt", formats.render(page, "table", Terminal(width)))
 
 
+def test_preflight_shows_one_warning_for_one_cause():
+    messages = [*(f"Flux will not update claim data{number}" for number in range(9)), "the app is switched off"]
+    page = Preflight("every app", [_record("claims-fit", "warn", message) for message in messages])
+    table, wide = (" ".join(formats.render(page, output, Terminal(80)).split()) for output in ("table", "wide"))
+    assert (table.count("Flux will not"), wide.count("Flux will not"), len(page.warned_by)) == (1, 9, 10)
+    assert all(text in table for text in ("and 4 more; -o wide lists each", "switched off", "2 warnings"))
+
+
 def test_preflight_document_contains_verdicts_and_values() -> None:
     """Programs need not parse the messages."""
     document = json.loads(formats.render(Preflight("app/speedtest", RECORDS), "json", Terminal()))

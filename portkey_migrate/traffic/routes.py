@@ -7,6 +7,8 @@ from dataclasses import replace
 from functools import partial
 
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.deployers import INSTANCE
+from portkey_migrate.apps.assignment.objects import annotations_of, labels_of
 from portkey_migrate.apps.network.route_addresses import GATEWAY, TRAEFIK, readable, route_servers
 from portkey_migrate.apps.network.routes import (
     ANY_HOST,
@@ -20,6 +22,7 @@ from portkey_migrate.apps.network.routes import (
     tls_of,
 )
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -30,6 +33,7 @@ from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.systems import helm
 
 # ---- hosts ----
 
@@ -130,7 +134,7 @@ def routes_are_served(context: Context) -> CheckResult:
         return ok("the app has no route", value=0, threshold=0, cluster="target")
     planned = inventory_of(context).platforms.get("target", {}).get("ingress", "ingress-nginx")
     if not context.has_target or any(task.name == f"install-{planned}" for task in context.tasks_ahead):
-        return _before_controller(planned, hosts)
+        return _before_controller(context, planned, hosts)
     kinds = dict.fromkeys(host.served_by.partition("/")[0] for host in hosts if "/" in host.served_by)
     if unread := [kind for kind in kinds if readable(context, "target", kind) is None]:
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
@@ -141,13 +145,27 @@ def routes_are_served(context: Context) -> CheckResult:
     return ok("Talos has the controllers and Gateways of the app's routes", **values)
 
 
-def _before_controller(planned: str, hosts: tuple[Host, ...]) -> CheckResult:
-    """A plan installs one ingress controller, with its usual class."""
+def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) -> CheckResult:
+    """Counts on the usual class of the planned controller, and on the classes and Gateways that tasks bring."""
     usual = () if planned == "none" else ("", planned, f"IngressClass//{planned.removeprefix('ingress-')}")
-    if others := list(dict.fromkeys(_named(host.served_by) for host in hosts if host.served_by not in usual)):
+    brought = {*usual, *_brought_by_tasks(context)}
+    if others := list(dict.fromkeys(_named(host.served_by) for host in hosts if host.served_by not in brought)):
         fix = "install them on Talos before the app moves, for example with a task of the plan"
         return warn(f"the routes of the app need {listed(others)} on Talos", fix, value=len(others), threshold=0, cluster="target")
-    return ok(f"the routes of the app need only {planned} on Talos", value=0, threshold=0, cluster="target")
+    return ok("the plan gives Talos what the routes of the app need", value=0, threshold=0, cluster="target")
+
+
+def _brought_by_tasks(context: Context) -> Iterator[str]:
+    """A release with the values of K3s creates the IngressClass that it has there, unless the task names another one."""
+    tasks = list(context.plan.tasks.values()) if context.plan is not None else []
+    yield from map(str, carried_settings(tasks))
+    for installation in (found for task in tasks for found in helm.installations(task.commands.run)):
+        if name := installation.overrides.get("controller.ingressClassResource.name"):
+            yield f"IngressClass//{name}"
+        elif installation.origin:
+            for found in readable(context, "source", "IngressClass") or ():
+                if installation.release == (annotations_of(found).get("meta.helm.sh/release-name") or labels_of(found).get(INSTANCE)):
+                    yield f"IngressClass//{found['metadata']['name']}"
 
 
 def _missing(context: Context, host: Host) -> Iterator[tuple[str, str]]:

@@ -55,6 +55,9 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
     yield from release.component.overrides
+    if found := release.ingress_class:
+        yield from ((f"controller.{path}", found["metadata"]["name"], "as on K3s") for path in ("ingressClass", "ingressClassResource.name"))
+        yield "controller.ingressClassResource.controllerValue", found["spec"]["controller"], "as on K3s"
     if release.origin is None and not release.folder:
         yield from ((path, value, "as on K3s") for path, value in release.component.without_release)
         volumes = (volume for key in release.workloads for pods in home.assignment.pods_of(key) for volume in pods.spec.get("volumes") or ())

@@ -16,7 +16,7 @@ from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import Component, component_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.systems.helm import RELEASE, merged
+from portkey_migrate.systems.helm import RELEASE, merged, texts_in
 from portkey_migrate.systems.kube.helm_values import ChartValues, chart_source
 
 #: Products whose other charts would act outside the cluster, or start the apps: flux-operator, argocd-image-updater.
@@ -40,6 +40,7 @@ class Release:
     folder: str = ""  # of the Git checkout, with a chart that depends on this one
     files: Sequence[str] = ()  # of the Git checkout, with values
     values: Mapping[str, Any] = field(default_factory=dict, repr=False)  # they can be secret
+    ingress_class: Object | None = None  # which a controller without values has on K3s
 
     @property
     def has_usual_chart(self) -> bool:
@@ -57,6 +58,8 @@ def releases_of(component: Component, home: Home) -> list[Release]:
     found = [release for deployer, workloads in groups.items() if deployer for release in _as_on_k3s(component, deployer, workloads, home)]
     found = [release for release in found if release.has_usual_chart or component.name not in GITOPS]
     rest = [key for workloads in groups.values() for key in workloads if not any(key in release.workloads for release in found)]
+    if component.name == "ingress-nginx" and component.name not in home.charts:
+        found = [*_for_each_class(component, rest, home), *found]
     if (component.repository or component.manifests) and (rest or not found) and not any(release.has_usual_chart for release in found):
         found.append(_usual(component, rest, home))
     return sorted(found, key=lambda release: not release.has_usual_chart)  # such as cert-manager before its DNS webhook
@@ -73,6 +76,16 @@ def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> 
     if not folder and config in home.source.cluster and (read := home.values_on_k3s(config)):
         return replace(release, namespace=config.namespace, origin=config, values=read.values)
     return release
+
+
+def _for_each_class(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
+    """A release for each IngressClass of the controllers whose values are unknown, so that the Ingresses keep their classes."""
+    classes = sorted(home.source.all("IngressClass"), key=lambda found: found["metadata"]["name"] != "nginx")
+    for found in classes:
+        name, argument = found["metadata"]["name"], f"--controller-class={value_at(found, 'spec.controller')}"
+        if own := [key for key in workloads if argument in texts_in(home.assignment.pods_of(key)[0].spec["containers"])]:
+            usual = _usual(component, own, home)
+            yield usual if name == "nginx" else replace(usual, name=f"ingress-nginx-{name.removeprefix('nginx-')}", ingress_class=found)
 
 
 def _as_on_k3s(component: Component, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:

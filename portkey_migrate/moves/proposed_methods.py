@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, Object
+from portkey_migrate.apps.nodes.devices import has_portable_device
 from portkey_migrate.apps.nodes.machine_data import data_folders, only_node, single_files
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.ways import Ways, storage_of
@@ -136,6 +137,7 @@ class _Proposer:
         jobs = [key for key in (*app.owned, *app.created) if key.kind == "Job" and key not in self._assignment.index.owners]
         reasons = [
             *(_SINGLE_KINDS[workload.kind] for workload in app.workloads if workload.kind in _SINGLE_KINDS),
+            *("only one cluster can have its device" for spec in pod_specs(self._assignment, app) if has_portable_device(spec)),
             *(why for image in images for part, why in SINGLE.items() if part in image),
             *(f"its Job {job.name} would run on both clusters" for job in jobs),
             *(["it runs at fixed times"] if all(workload.kind == "CronJob" for workload in app.workloads) else []),

@@ -190,22 +190,18 @@ def _selector(selector: Selector) -> dict[str, Any]:
 
 
 def _devices(home: Home, app: FoundApp) -> Iterator[str]:
-    """What has to be done for an app that runs only on some nodes, probably because of a device."""
-    if not app.nodes:
+    """What has to be done for a device that the operator carries to Talos. If everything moves at once, it stays in its machine."""
+    if not app.carries_device or home.all_at_once:
         return
-    if home.converts_machines and any(
-        device.startswith("usb") for machine in home.machines if machine.name in app.nodes for device in machine.devices
-    ):
+    with_usb = [machine.name for machine in home.machines if any(device.startswith("usb") for device in machine.devices)]
+    holders = app.nodes or with_usb
+    others = [machine.name for machine in home.machines if machine.name not in holders]
+    if home.converts_machines and others and set(holders) & set(with_usb):
         mapping = decide("the name of the device's mapping in Proxmox (Datacenter, Resource Mappings)")
-        yield entry(
-            "usb",
-            {"node": decide([one.name for one in home.machines if one.name not in app.nodes]), "mapping": mapping},
-            "the Talos node that gets the device",
-        )
-    where = ", ".join(app.nodes)
+        yield entry("usb", {"node": decide(others), "mapping": mapping}, "the Talos node that gets the device")
     yield "while-stopped:"
-    yield "  " + entry("talos", f"{app.name} ran only on {where}. Is its device connected to a Talos node that has the same label?")
-    yield "  " + entry("k3s", f"Is the device of {app.name} connected to {where} again?")
+    yield "  " + entry("talos", f"Is the device of {app.name} connected to a Talos node on which the app can run?")
+    yield "  " + entry("k3s", f"Is the device of {app.name} connected to {' or '.join(app.nodes) or 'its K3s node'} again?")
 
 
 def _http(app: FoundApp) -> str | dict[str, str | None]:

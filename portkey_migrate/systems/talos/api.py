@@ -15,7 +15,7 @@ from portkey_migrate.core.errors import Conflict, NoReply, SendRefused, UnknownN
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand, System
-from portkey_migrate.systems.talos import network
+from portkey_migrate.systems.talos import existing_volumes, network
 from portkey_migrate.systems.talos import talosctl as talos_talosctl
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
@@ -46,7 +46,7 @@ def state_of(machine: MachineStatus) -> str:
 
 
 class Talos(Talosctl, System):
-    """All objects are created by one command of `talosctl`. No rollback runbook contains changes of Talos."""
+    """All objects are created by one command of `talosctl`."""
 
     def __init__(
         self, run: RunCommand, clock: Clock, plan: Plan, *, talosctl: Sequence[str], credentials: Path, backup: Path | None, snapshots: Path
@@ -70,6 +70,9 @@ class Talos(Talosctl, System):
             uid = ref.name if (self._snapshots / ref.name).is_file() else ""
         elif ref.kind == network.VIRTUAL_ADDRESS:
             uid = ref.namespace if network.has_address(self.running_configuration(ref.namespace), ref.name) else ""
+        elif ref.kind == existing_volumes.EXISTING_VOLUME:
+            named = [(document.get("kind"), document.get("name")) for document in self.running_configuration(ref.namespace)]
+            uid = ref.namespace if (existing_volumes.KIND, ref.name) in named else ""
         elif ref.kind == "Etcd":
             uid = ref.namespace if self.has_etcd_data(ref.namespace) else ""
         else:
@@ -89,7 +92,7 @@ class Talos(Talosctl, System):
 
     # ---- changes ----
 
-    def send(self, change: Change, seen: Observation, token: str) -> str:
+    def send(self, change: Change, seen: Observation, token: str) -> str:  # noqa: C901 (one case for each command)
         ref, access = change.ref, self.access
         match ref.kind, change.call:
             case "Secrets", "create":
@@ -105,6 +108,8 @@ class Talos(Talosctl, System):
             case network.VIRTUAL_ADDRESS, "create":
                 self._change(ref, [*network.VIRTUAL_ADDRESS_PATCH, *access(ref.namespace)], self.virtual_address_patch(ref.namespace, ref.name))
                 self._clock.sleep(_POLL_INTERVAL)  # Talos replies a moment before its certificates have a new version
+            case existing_volumes.EXISTING_VOLUME, "create" | "delete":
+                self._change(ref, [*_patch_of_volume(change), *access(ref.namespace)])
             case "Etcd", "create":
                 self._change(ref, ["bootstrap", *access(ref.namespace)])
             case "Etcd", "delete" if seen.object is not None and "through" in seen.object:
@@ -118,6 +123,11 @@ class Talos(Talosctl, System):
             case _:
                 raise UnknownName(f"Talos cannot {change.call} a {ref.kind}")
         return ref.namespace
+
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
+        """Only a disk with data is part of the rollback of an app."""
+        is_volume = change.ref.kind == existing_volumes.EXISTING_VOLUME
+        return [self.command(change.ref.namespace, words) for words in (_patch_of_volume(change), ["mounts"])] if is_volume else []
 
     def _create_file(self, ref: Ref, command: Sequence[str]) -> str:
         """Writes what the command prints to the file of this object. Returns its uid."""
@@ -140,6 +150,10 @@ class Talos(Talosctl, System):
             self._clock.sleep(_POLL_INTERVAL)  # for example, a machine cannot be bootstrapped while it starts
             raise Conflict(f"{ref}: {message}")
         raise SendRefused(ran.code, "talosctl", message)
+
+
+def _patch_of_volume(change: Change) -> list[str]:
+    return ["patch", "machineconfig", "--mode", "no-reboot", "--patch", existing_volumes.patch(change.ref.name, mounted=change.after is not None)]
 
 
 def talos_of(context: Context) -> Talos:

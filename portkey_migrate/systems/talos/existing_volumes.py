@@ -1,28 +1,23 @@
-"""Lets Talos mount a file system that another system has made. See facts/talos#a-disk-with-data."""
+"""Lets Talos mount a file system that another system has made. Its UUID is also the name of the volume. See facts/talos#a-disk-with-data."""
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
-KIND = "ExistingVolumeConfig"
+EXISTING_VOLUME, KIND = "ExistingVolume", "ExistingVolumeConfig"  # of a `Ref`, and of its document
 #: Talos also mounts vfat, but reads no UUID from it.
 FILE_SYSTEMS = ("ext4", "xfs")
 
 
-def document(name: str, uuid: str) -> dict[str, Any]:
-    """With this kind, Talos never partitions or formats. `name` has letters, digits and hyphens; `uuid` is that of the file system."""
-    return {"apiVersion": "v1alpha1", "kind": KIND, "name": name, "discovery": {"volumeSelector": {"match": f'volume.uuid == "{uuid.lower()}"'}}}
+def document(uuid: str) -> dict[str, Any]:
+    """With this kind, Talos never partitions or formats."""
+    return {"apiVersion": "v1alpha1", "kind": KIND, "name": uuid, "discovery": {"volumeSelector": {"match": f'volume.uuid == "{uuid}"'}}}
 
 
-def removal(name: str) -> dict[str, Any]:
-    """The patch that unmounts the file system, for a machine that has its document."""
-    return {"apiVersion": "v1alpha1", "kind": KIND, "name": name, "$patch": "delete"}
+def patch(uuid: str, *, mounted: bool) -> str:
+    return json.dumps(document(uuid) if mounted else {"apiVersion": "v1alpha1", "kind": KIND, "name": uuid, "$patch": "delete"})
 
 
-def mount_point(name: str) -> str:
-    return f"/var/mnt/{name}"
-
-
-def volume_id(name: str) -> str:
-    """The id of its `volumestatus` and its `mountstatus`."""
-    return f"e-{name}"
+def mount_point(uuid: str) -> str:
+    return f"/var/mnt/{uuid}"

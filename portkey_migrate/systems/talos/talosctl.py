@@ -24,7 +24,7 @@ from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk
-from portkey_migrate.systems.talos import network
+from portkey_migrate.systems.talos import existing_volumes, network
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
@@ -297,6 +297,16 @@ class Talosctl:
         """The disk that Talos is installed on; "" while it runs from the ISO."""
         found = self._resources("systemdisk", address, self.access(address))
         return next((str(value_at(one, "spec.diskID")) for one in found), "")
+
+    def is_mounted(self, address: str, uuid: str) -> bool:
+        """Asks the kernel, because Talos deletes its `mountstatus` before it unmounts. The mount of an unplugged disk raises `Unreachable`."""
+        access, folder = self.access(address), existing_volumes.mount_point(uuid)
+        mounts = self._read(["read", "/proc/mounts", *access], f"the mounts of {address}").splitlines()
+        device = next((line.split()[0] for line in mounts if f" {folder} " in line), "")
+        volumes = [found["spec"] for found in self._resources("discoveredvolumes", address, access)] if device else []
+        if device and not any((volume.get("dev_path"), volume.get("uuid")) == (device, uuid) for volume in volumes):
+            raise Unreachable(f"{address} has lost the disk {device} while it was mounted at {folder}", why="connect it, and restart the machine")
+        return bool(device)
 
     def members(self, address: str) -> list[EtcdMember]:
         rows = parse_table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))

@@ -177,9 +177,8 @@ def propose(objects: ClusterObjects) -> Assignment:
     groups = Grouping(cluster.index, cluster.references, cluster.deployers, cluster.platform).apps()
     for prometheus in cluster.index.of_kind(PROMETHEUS):
         # Its Alertmanager makes an app that Talos has installed, and its history can move with that one.
-        has_history = any(key.kind == CLAIM for key in cluster.references.companions[prometheus])
         beside = (group for group in groups.values() if any((key.kind, key.namespace) == ("Alertmanager", prometheus.namespace) for key in group))
-        if has_history and (group := next(beside, None)) is not None:
+        if cluster.references.of_kind(prometheus, CLAIM) and (group := next(beside, None)) is not None:
             group.append(prometheus)
     order = {name: sorted(group, key=lambda key: (key.kind == "CronJob", key.name != name, key.name)) for name, group in groups.items()}
     return Assignment(cluster, {name: Selection(workloads) for name, workloads in order.items()}, (), {})
@@ -225,7 +224,6 @@ def _given_up_data(cluster: _Cluster, plan: Plan, selections: Mapping[str, Selec
     """The claims and volumes that the plan gives up. One that an app mounts moves with that app all the same."""
     claims = (ObjectKey(CLAIM, *text.split("/")) for text in plan.leave_behind.get("claims", ()))
     volumes = (ObjectKey("PersistentVolume", "", name) for name in plan.leave_behind.get("volumes", ()))
-    companions = cluster.references.companions
-    mounted = {claim for selection in selections.values() for key in selection.workloads for claim in companions.get(key, ())}
+    mounted = {claim for selection in selections.values() for key in selection.workloads for claim in cluster.references.of_kind(key, CLAIM)}
     unused = {key for key in (*claims, *volumes) if key in cluster.index.objects and key not in mounted}
-    return unused | {volume for claim in unused for volume in companions.get(claim, ()) if volume.kind == "PersistentVolume"}
+    return unused | {volume for claim in unused for volume in cluster.references.of_kind(claim, "PersistentVolume")}

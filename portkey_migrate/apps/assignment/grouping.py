@@ -11,7 +11,7 @@ from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.apps.assignment.platform_parts import image_name, main_image
 from portkey_migrate.apps.assignment.references import References
-from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
+from portkey_migrate.apps.network.routes import ANY_HOST, rules_of
 from portkey_migrate.apps.nodes.machine_data import data_folders
 from portkey_migrate.apps.storage.ways import Ways
 from portkey_migrate.core.model import value_at
@@ -47,7 +47,7 @@ class Grouping:
         self._in_namespace = _collect((key.namespace, key) for key in index.workloads if key.kind != "Pod")
         self._sources = {key: deployers.source_of(key) for key in index.workloads}
         self._names: dict[ObjectKey, str] = {}  # of the Kustomization or Application that holds only this app; "": it says nothing
-        self._routes = {key: self._routes_of(key) for key in self._groups}
+        self._routes = {key: [route for route in references.routes_of(key) if route.namespace == key.namespace] for key in self._groups}
 
     def apps(self) -> dict[str, list[ObjectKey]]:
         """The workloads of each app, by a name that is valid in a plan."""
@@ -88,24 +88,17 @@ class Grouping:
 
     def _data(self, key: ObjectKey) -> Iterator[Hashable]:
         """The data of a workload that only one cluster can have at a time. Both can mount a share, unless it is copied because K3s serves it."""
-        for claim in self._references.companions[key]:
-            volumes = [self._index.objects[other] for other in self._references.companions[claim] if other.kind == "PersistentVolume"]
-            is_share = any(self._ways.best(volume) == REMOUNT for volume in volumes)
-            if claim.kind == CLAIM and not is_share:
+        for claim in self._references.of_kind(key, CLAIM):
+            if all(self._ways.best(self._index.objects[volume]) != REMOUNT for volume in self._references.of_kind(claim, "PersistentVolume")):
                 yield claim
         yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in data_folders(pods.spec))
 
     def _ways_in(self, key: ObjectKey) -> Iterator[Hashable]:
         """The Services, routes and hosts of a workload. Workloads behind the same one are parts of one app."""
-        yield from (service for service in self._references.companions[key] if service.kind == "Service")
+        yield from self._references.of_kind(key, "Service")
         for route in self._routes[key]:
             yield route
             yield from (("host", key.namespace, rule.host) for rule in rules_of(route, self._index.objects) if ANY_HOST not in rule.host)
-
-    def _routes_of(self, key: ObjectKey) -> list[ObjectKey]:
-        companions = self._references.companions
-        services = (service for service in companions[key] if service.kind == "Service")
-        return [route for service in services for route in companions[service] if route.kind in ROUTE_KINDS and route.namespace == key.namespace]
 
     # ---- an app's own database ----
 
@@ -132,16 +125,17 @@ class Grouping:
             offered = (used for key in store for used in self._references.companions[key] if used.kind == "Service" or used in self._index.owners)
             callers = self._groups_of(key for used in offered for key in users.get(used, ()))
             namesakes = self._groups_of(next((named[namespace, name] for name in prefixes(store[0].name) if (namespace, name) in named), ()))
-            is_public = any(self._routes[key] for key in store)
             sharers = self._groups_of(key for environment in self._environments(store) for key in readers.get(environment, ()))
             candidates = callers or namesakes or sharers or ([] if is_common_namespace(namespace) else neighbours.get(namespace, []))
-            if self._are_one_app(store, candidates) and (not is_public or self._shares_a_word(store, candidates[0])):
+            if self._are_one_app(store, candidates):
                 self._join([store[0], *(group[0] for group in candidates)])
 
     def _are_one_app(self, store: Sequence[ObjectKey], users: Sequence[Sequence[ObjectKey]]) -> bool:
         """Whether a store has one user in its namespace, or several that have its name or one environment, as after a Compose file."""
         if {group[0].namespace for group in users} != {store[0].namespace}:
             return False
+        if any(self._routes[key] for key in store) and not any(store[0].name.partition("-")[0] in key.name.split("-") for key in users[0]):
+            return False  # it also has users outside the cluster
         words = {word for word in store[0].name.split("-") if not _ROLE.fullmatch(word)}
         if words and all(any(words <= set(key.name.split("-")) for key in group) for group in users):
             websites = (group for group in users if any(map(self._is_public, group)))
@@ -154,10 +148,6 @@ class Grouping:
         containers = (container for key in group for pods in self._index.workloads[key] for container in pods.spec["containers"])
         sources = (source for container in containers for source in container.get("envFrom") or ())
         return {(group[0].namespace, value_at(source, "configMapRef.name") or value_at(source, "secretRef.name")) for source in sources}
-
-    @staticmethod
-    def _shares_a_word(store: Sequence[ObjectKey], group: Sequence[ObjectKey]) -> bool:
-        return any(store[0].name.partition("-")[0] in key.name.split("-") for key in group)
 
     # ---- what holds one app, and not a collection of apps ----
 
@@ -203,10 +193,8 @@ class Grouping:
 
     def _is_public(self, key: ObjectKey) -> bool:
         """Whether clients outside the cluster reach a workload, by a route in any namespace or at an address of its own."""
-        services = [service for service in self._references.companions[key] if service.kind == "Service"]
-        return any(other.kind in ROUTE_KINDS for service in services for other in self._references.companions[service]) or any(
-            value_at(self._index.objects[service], "spec.type") in ("LoadBalancer", "NodePort") for service in services
-        )
+        types = {value_at(self._index.objects[service], "spec.type") for service in self._references.of_kind(key, "Service")}
+        return bool(self._references.routes_of(key) or types & {"LoadBalancer", "NodePort"})
 
     def _app_of_agent(self, agent: ObjectKey) -> list[ObjectKey] | None:
         """The only app that is deployed with a DaemonSet and shares its name. Plans that do not name the DaemonSet still leave it to the platform."""

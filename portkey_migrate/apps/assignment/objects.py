@@ -23,35 +23,35 @@ if TYPE_CHECKING:
 
 # ---- reading ----
 
-Manifest = Mapping[str, Any]
+Object = Mapping[str, Any]
 
 
 class ClusterObjects:
     """The objects of one cluster. Secrets have no values, but ConfigMaps and environment variables do: never print a manifest."""
 
-    def __init__(self, manifests: Iterable[Manifest], kinds: Mapping[str, bool], unread: Mapping[str, str]) -> None:
+    def __init__(self, manifests: Iterable[Object], kinds: Mapping[str, bool], unread: Mapping[str, str]) -> None:
         self.kinds = kinds  # each kind that the cluster serves → whether it is namespaced
         self.unread = unread  # a kind, or `*.GROUP` → why its objects are unknown
         self._by_key = {ObjectKey.of(manifest): manifest for manifest in manifests}
-        self._by_place: dict[tuple[str, str], list[Manifest]] = {}
+        self._by_place: dict[tuple[str, str], list[Object]] = {}
         for key, manifest in self._by_key.items():
             for namespace in {"", key.namespace}:
                 self._by_place.setdefault((key.kind, namespace), []).append(manifest)
 
     @classmethod
-    def from_manifests(cls, manifests: Iterable[Manifest], unread: Mapping[str, str] | None = None) -> ClusterObjects:
+    def from_manifests(cls, manifests: Iterable[Object], unread: Mapping[str, str] | None = None) -> ClusterObjects:
         """A cluster that serves the kinds of these objects. A kind is namespaced if its objects have a namespace."""
         manifests = list(manifests)
         return cls(manifests, {key.kind: bool(key.namespace) for key in map(ObjectKey.of, manifests)}, unread or {})
 
-    def get(self, key: ObjectKey) -> Manifest | None:
+    def get(self, key: ObjectKey) -> Object | None:
         return self._by_key.get(key)
 
-    def list(self, kind: str, namespace: str = "") -> Sequence[Manifest]:
+    def list(self, kind: str, namespace: str = "") -> Sequence[Object]:
         """The objects of a kind, in one namespace or in all."""
         return self._by_place.get((kind, namespace), ())
 
-    def items(self) -> Iterable[tuple[ObjectKey, Manifest]]:
+    def items(self) -> Iterable[tuple[ObjectKey, Object]]:
         return self._by_key.items()
 
     def has_whole(self, kind: str) -> bool:
@@ -80,8 +80,6 @@ def read_objects(cluster: Kube) -> ClusterObjects:
 
 
 # ---- the index ----
-
-Object = Mapping[str, Any]
 
 CLAIM = "PersistentVolumeClaim"
 #: The workloads of Kubernetes itself.

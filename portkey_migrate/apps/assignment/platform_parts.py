@@ -5,14 +5,13 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from fnmatch import translate
+from fnmatch import fnmatchcase
 from functools import cache
 from typing import Any
 
 from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.references import References
-from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -110,12 +109,8 @@ def image_name(image: str) -> str:
 @cache
 def product_of_image(image: str) -> str:
     """The product of the platform that an image belongs to; "" if none."""
-    return next((product for product, pattern in _patterns() if pattern.search(image_name(image))), "")
-
-
-@cache
-def _patterns() -> list[tuple[str, re.Pattern[str]]]:
-    return [(product, re.compile(f"(?:^|/)(?:{'|'.join(map(translate, images.split()))})")) for product, images in PRODUCTS.items()]
+    name = f"/{image_name(image)}"
+    return next((product for product, patterns in PRODUCTS.items() for pattern in patterns.split() if fnmatchcase(name, f"*/{pattern}")), "")
 
 
 def main_image(pods: Pods) -> str:
@@ -166,15 +161,9 @@ def platform_workloads(index: ObjectIndex, references: References, deployers: De
     return found
 
 
-def _has_routes(key: ObjectKey, references: References) -> bool:
-    services = (companion for companion in references.companions[key] if companion.kind == "Service")
-    return any(other.kind in ROUTE_KINDS for service in services for other in references.companions[service])
-
-
 def _could_be_a_part(key: ObjectKey, references: References) -> bool:
     """Whether a workload with an unknown image can belong to a product beside it. Its data or its users would be left behind."""
-    has_data = any(companion.kind == CLAIM for companion in references.companions[key])
-    return key.kind in CONTROLLERS and not has_data and not _has_routes(key, references)
+    return key.kind in CONTROLLERS and not references.of_kind(key, CLAIM) and not references.routes_of(key)
 
 
 def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
@@ -196,15 +185,14 @@ def _role(key: ObjectKey, templates: Sequence[Pods], references: References) -> 
     """What a workload of an unknown product does for the cluster: `csi`, `agent` or `operator`. "" if it looks like an app."""
     if any(_SIDECAR.search(name := image_name(str(container.get("image", "")))) and "csi-" in name for container in templates[0].spec["containers"]):
         return "csi"
-    companions = references.companions[key]
-    if key.kind not in ("Deployment", "StatefulSet", "DaemonSet") or any(companion.kind == CLAIM for companion in companions):
+    if key.kind not in ("Deployment", "StatefulSet", "DaemonSet") or references.of_kind(key, CLAIM):
         return ""
-    bindings = [other for companion in companions if companion.kind == "ServiceAccount" for other in references.companions[companion]]
-    if key.kind == "DaemonSet" and _reads_its_node(templates) and not _has_routes(key, references):
+    has_rights = any(references.of_kind(account, "ClusterRoleBinding") for account in references.of_kind(key, "ServiceAccount"))
+    if key.kind == "DaemonSet" and _reads_its_node(templates) and not references.routes_of(key):
         return "agent"
     names = (key.name, image_name(main_image(templates[0])).rpartition("/")[2])
     is_controller = any(name.rpartition("-")[2] in ("operator", "controller", "provisioner") or name.endswith("controller-manager") for name in names)
-    return "operator" if is_controller and any(other.kind == "ClusterRoleBinding" for other in bindings) else ""
+    return "operator" if is_controller and has_rights else ""
 
 
 def _reads_its_node(templates: Sequence[Pods]) -> bool:

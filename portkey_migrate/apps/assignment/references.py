@@ -100,6 +100,12 @@ class References:
                 for kind, name in (*needs_of_pods(pods.spec), *_own_networks(pods.annotations.get(_NETWORKS, ""), workload.namespace)):
                     self._needs(workload, kind, name)
 
+    def of_kind(self, key: ObjectKey, *kinds: str) -> list[ObjectKey]:
+        return [companion for companion in self.companions[key] if companion.kind in kinds]
+
+    def routes_of(self, workload: ObjectKey) -> list[ObjectKey]:
+        return [route for service in self.of_kind(workload, "Service") for route in self.of_kind(service, *ROUTE_KINDS)]
+
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
         """The Services that a workload names in its environment, its arguments and its ConfigMaps."""
         called: set[ObjectKey] = set()

@@ -16,7 +16,6 @@ from portkey_migrate.commands.inspection import gitops, installs, schematics
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.example import example_folder
 from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
-from portkey_migrate.commands.inspection.installs import Item
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
@@ -274,6 +273,3 @@ def _text(lines: Sequence[str]) -> str:
     while lines and not lines[-1]:
         lines = lines[:-1]
     return "\n".join(lines) + "\n"
-
-
-__all__ = ["Item", "app_entry", "files"]

@@ -189,29 +189,25 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     if soaks := home.order.soaks_with_two_control_planes:
         yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
     if lost := sorted({data.what for data in home.data_without_app}):
-        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {_listed(lost)}."
+        yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
     unaccounted = home.assignment.unaccounted()
     if claims := [f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM]:
-        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {_listed(claims)}."
+        yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
     if pods := [describe(key) for key in unaccounted if key.kind == "Pod"]:
-        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {_listed(pods)}."
+        yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
     if routes := [describe(key) for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
-        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {_listed(routes)}."
+        yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
     others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
     if names := [describe(key) for key in others if not home.assignment.is_essential(key) and key not in copied]:
-        yield f"No app uses these objects, so they do not move unless `select` of an app names them: {_listed(names)}."
+        yield f"No app uses these objects, so they do not move unless `select` of an app names them: {', '.join(names)}."
     if home.source.unread:
         unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
-        yield f"The plan is made without the objects of these kinds, which could not be listed: {_listed(unread)}."
+        yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
 
 
 def describe(key: ObjectKey) -> str:
     """An object as `leave-behind` names it."""
     return "/".join(filter(None, key))
-
-
-def _listed(names: Collection[str]) -> str:
-    return ", ".join(names)
 
 
 def summary(home: Home) -> dict[str, Any]:

@@ -18,12 +18,7 @@ from portkey_migrate.core.text import count, listed
 
 # ---- causes ----
 
-_FIX_LABELS = (
-    ("tool", "with a migrate command"),
-    ("commit", "with a commit"),
-    ("hand", "by hand"),
-    ("look", "without a known fix"),
-)
+_FIX_LABELS = {"tool": "with a migrate command", "commit": "with a commit", "hand": "by hand", "look": "without a known fix"}
 _COMMIT_WORDS = ("commit", ".yaml", "#", "image:")
 
 
@@ -33,7 +28,7 @@ class Cause(NamedTuple):
     why: str  # the message of its first check
     fix: str
     by: str  # tool | commit | hand | look (no fix is known)
-    checks: tuple[str, ...]  # "app/vaultwarden: backup-keeps-three"
+    checks: list[str]  # "app/vaultwarden: backup-keeps-three"
     about_data: bool = False  # these are shown first, because missing protection of data is worse than a move that cannot start
 
 
@@ -43,12 +38,13 @@ def group_by_cause(records: Iterable[Any]) -> list[Cause]:
     Two failed checks have the same cause if the same line fixes them, apart from the name of the subject. A check without such a line has a cause of
     its own.
     """
-    by_fix: dict[str, list[Any]] = {}
-    for one in records:
-        if not one.result.passes:
-            by_fix.setdefault(_key(one), []).append(one)
-    causes = [_cause(several) for several in by_fix.values()]
-    return sorted(causes, key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
+    causes: dict[str, Cause] = {}
+    for record in (record for record in records if not record.result.passes):
+        name, fix = record.subject.partition("/")[2], record.result.fix
+        key = (fix.replace(name, "NAME") if name else fix) or record.check
+        cause = causes.setdefault(key, Cause(record.result.message, fix, _by(fix), [], bool(record.data.get("about_data"))))
+        cause.checks.append(f"{record.subject}: {record.check}")
+    return sorted(causes.values(), key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
 
 
 def summary_of_causes(records: Sequence[Any], *, down: bool = False) -> list[str]:
@@ -58,27 +54,10 @@ def summary_of_causes(records: Sequence[Any], *, down: bool = False) -> list[str
         return []
     subject, _, _check = causes[0].checks[0].partition(": ")
     failed = sum(len(cause.checks) for cause in causes)
-    counted = [(sum(cause.by == by for cause in causes), how) for by, how in _FIX_LABELS]
+    counted = [(sum(cause.by == by for cause in causes), how) for by, how in _FIX_LABELS.items()]
     fixes = ", ".join(f"{number} {how}" for number, how in counted if number)
     counts = f"{count(failed, 'check')} failed for {count(len(causes), 'reason')}. Fixes: {fixes}."
     return [f"{subject.partition('/')[2] or subject}: {causes[0].why}", f"{counts}{'' if down else ' Nothing was changed.'}"]
-
-
-def _key(one: Any) -> str:
-    name = one.subject.partition("/")[2]
-    fix = str(one.result.fix)
-    return (fix.replace(name, "NAME") if name else fix) or str(one.check)
-
-
-def _cause(several: Sequence[Any]) -> Cause:
-    first = several[0]
-    return Cause(
-        first.result.message,
-        first.result.fix,
-        _by(first.result.fix),
-        tuple(f"{one.subject}: {one.check}" for one in several),
-        bool(first.data.get("about_data")),
-    )
 
 
 def _by(fix: str) -> str:
@@ -135,9 +114,7 @@ class Preflight(NamedTuple):
             "asked_while_moving": list(self.later),
             "rules": [{"rule": name, "passes": refusal is None, "why": refusal.what if refusal else ""} for name, refusal in self.rules.items()],
             "down": list(self.down),
-            "causes": [
-                {"cause": cause.why, "fix": cause.fix, "by": cause.by, "checks": list(cause.checks)} for cause in group_by_cause(self.results)
-            ],
+            "causes": [{"cause": cause.why, "fix": cause.fix, "by": cause.by, "checks": cause.checks} for cause in group_by_cause(self.results)],
             "checks": [
                 {
                     "subject": record.subject,

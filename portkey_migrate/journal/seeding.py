@@ -7,12 +7,14 @@ from typing import Any, Final
 
 from sqlalchemy import Connection
 
+from portkey_migrate.core import soaks
 from portkey_migrate.core.model import Plan, products
 from portkey_migrate.core.model.tasks import FINISH_TASK
 from portkey_migrate.journal import statements
 from portkey_migrate.journal.rows import text
 
 NOT_IN_PLAN: Final = -1  # a subject that is no longer in the plan keeps its rows and can be rolled back
+_MOST_TIMED: Final = 500  # apps; for the time that is left, `migrate status` has to read the state of each one
 
 Lifecycles = Callable[[str, str], Any]  # kind, method → the states of such a subject (`kinds.lifecycle`)
 
@@ -38,6 +40,7 @@ def summary(plan: Plan, lifecycles: Lifecycles) -> str:
             "tasks": len(plan.tasks),
             "phases": [{"name": phase.name, "goal": phase.goal} for phase in plan.phases],
             "kinds": known,
+            "soaks": [*soaks.timeline(plan)] if len(plan.apps) <= _MOST_TIMED else [],
         }
     )
 

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
+from portkey_migrate.core import soaks
 from portkey_migrate.core.text import count, listed
 
 
@@ -22,7 +23,8 @@ class InitPage(NamedTuple):
         return list(self.result.written)
 
     def document(self) -> dict[str, Any]:
-        return {"apiVersion": API_VERSION, "kind": "Init", **self.result._asdict()}
+        values = self.result._asdict()
+        return {"apiVersion": API_VERSION, "kind": "Init", "durationSeconds": values.pop("seconds"), **values}
 
     def blocks(self, *, wide: bool) -> list[Block]:
         result = self.result
@@ -34,12 +36,9 @@ class InitPage(NamedTuple):
         if result.changes is not None:
             return [*out, *self._changes()]
         folders = {path.partition("/")[0]: None for path in result.written}
-        out.append(
-            Line(
-                f"wrote {count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them.",
-                prefix="✔ ",
-            )
-        )
+        written = f"wrote {count(len(result.written), 'file')} to {listed([f'{one}/' for one in folders])}. Read and change them."
+        out.append(Line(written, prefix="✔ "))
+        out += [Line(sentence, prefix="· ") for sentence in soaks.sentences(result.seconds, "This plan")]
         if result.kept:
             out.append(Line(f"not changed, because they exist: {', '.join(result.kept)}", prefix="· "))
         if not result.has_target:

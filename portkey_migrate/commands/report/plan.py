@@ -10,6 +10,7 @@ from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing import words as drawing_words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
+from portkey_migrate.core import soaks
 from portkey_migrate.core.text import count, duration, shell_line
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.state_machines.phase import PENDING
@@ -43,6 +44,7 @@ class PlanOverview(NamedTuple):
     plan: str
     goals: tuple[tuple[str, str, str], ...]  # phase, its goal, its state
     items: tuple[PlanItem, ...]
+    seconds_left: float = 0.0  # of the whole plan
 
     @classmethod
     def of(cls, plan: Any, states: Mapping[str, str], only: str | None = None, recorded: Mapping[str, str] = MappingProxyType({})) -> PlanOverview:
@@ -75,6 +77,7 @@ class PlanOverview(NamedTuple):
             "apiVersion": API_VERSION,
             "kind": "Itinerary",
             "plan": self.plan,
+            "durationSeconds": self.seconds_left,
             "phases": [
                 {
                     "phase": name,
@@ -110,6 +113,7 @@ class PlanOverview(NamedTuple):
             rows.append((*row, _note(item)) if wide else row)
         out: list[Block] = [
             Line(f"Plan {self.plan}: {count(len(self.goals), 'phase')}, {count(len(self.items), 'item')}, {len(self.left)} left"),
+            *map(Line, soaks.sentences(self.seconds_left)),
             Line(),
             Table((*_PHASE_COLUMNS, _NOTE) if wide else _PHASE_COLUMNS, tuple(rows)),
         ]

@@ -21,6 +21,7 @@ from portkey_migrate.commands.inspection import example, installs
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import app_entry, files
 from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
+from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.phases import TALOS_RUNS
 from portkey_migrate.commands.inspection.simulation import simulation
 from portkey_migrate.commands.session import git_files
@@ -65,6 +66,7 @@ class Result(NamedTuple):
     entries: Sequence[str] = ()  # lines for apps.yaml, for new apps
     compares_apps_only: bool = False  # what was there when the plan was written is not known
     not_simulated: Sequence[str] = ()  # what `migrate rehearse` leaves out, with reasons
+    seconds: float | None = None  # the soaks of the plan that was written
 
 
 _NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied here.\n/state/\n/k3s.yaml\n/secrets.yaml\nkubeconfig*\ntalosconfig*\n"
@@ -98,7 +100,9 @@ def init(
     not_simulated = _save(state, home, summary(home))
     remembered = connections.settings.path if connections.settings.remember(contexts) else ""
     undecided, faults = _faults(folder)
-    return Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
+    result = Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
+    waves = sum(bool(wave.apps) for wave in home.order.waves)
+    return result._replace(seconds=SOAK * (min(waves, 1) if all_at_once else waves))
 
 
 def write_example(folder: Path, *, all_at_once: bool = False) -> Result:

@@ -70,10 +70,10 @@ def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
                 return [(f"migrate rollback {typed}", "completes the rollback when Talos answers")]
             # Without `--to`, a prepared app stays prepared.
             back = f"migrate rollback {typed} --to {one.first}" if one.prepared else f"migrate rollback {typed}"
-            return [
-                (f"migrate advance {typed}", f"later: {one.note}" if one.soaks else "next step"),
-                (back, "rolls back"),
-            ]
+            is_open = any((phase.subject, phase.state) == (f"phase/{one.phase}", "open") for phase in statuses)
+            has_wave = is_open and sum(other.symbol == "‖" and other.phase == one.phase and other.serves != "" for other in statuses) > 1
+            forward = "migrate advance" if has_wave else f"migrate advance {typed}"
+            return [(forward, f"later: {one.note}" if one.soaks else "next step"), (back, "rolls back")]
     return []
 
 

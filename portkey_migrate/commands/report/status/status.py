@@ -12,6 +12,7 @@ from portkey_migrate.commands.report.drawing import fixes as drawing_fixes
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.status.serving import RollbackEnd
+from portkey_migrate.core import soaks
 from portkey_migrate.core.text import count
 
 INTERRUPTED = "Interrupted: "  # the beginning of the sentence about a move whose command has died
@@ -82,6 +83,7 @@ class Report(NamedTuple):
     products: str = ""  # of both clusters
     untrusted: str = ""  # why no command acts on this journal
     not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
+    seconds_left: float | None = None  # None: the journal does not say
 
     def down(self) -> list[str]:
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""
@@ -116,6 +118,7 @@ class Report(NamedTuple):
             "apps": [_document(one) for one in self.apps],
             "others": [_document(one) for one in self.others],
             "totals": self.totals,
+            "durationSeconds": self.seconds_left,
             "holder": self.holder,
             "clusters": self.clusters,
             "subjects": self.subjects,
@@ -131,7 +134,7 @@ class Report(NamedTuple):
         out.append(Line(self.headline, strong=True))
         if wide and self.products:
             out.append(Line(f"Products: {self.products}."))
-        out += [Line(sentence) for sentence in self.sentences]
+        out += [Line(sentence) for sentence in (*self.sentences, *soaks.sentences(self.seconds_left))]
         if self.phases:
             out += [Line(), self._phases(wide=wide)]
         shown = self.apps if wide else self._current_apps()

@@ -10,6 +10,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackEnd
 from portkey_migrate.commands.report.status.status import INTERRUPTED, Report, SubjectStatus, waiting_apps
+from portkey_migrate.core import soaks
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
 from portkey_migrate.core.text import age, listed
@@ -81,6 +82,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         subjects=snapshot.count,
         tz=tz,
         untrusted=snapshot.untrusted,
+        seconds_left=soaks.seconds_left(snapshot.plan["soaks"], snapshot.soaks, now) if snapshot.plan.get("soaks") and not snapshot.finish else None,
     )
     restore = ("migrate state restore", "a restore is unfinished, so this can be outdated")
     return report._replace(next=[restore]) if snapshot.is_restoring and not snapshot.untrusted else report

@@ -10,6 +10,7 @@ import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.nodes.waiting import before_the_drain
 from portkey_migrate.apps.platform.shared_deployers import resource_name
 from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
 from portkey_migrate.core.checks import WITH_DATA, check
@@ -40,15 +41,20 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
     if workload.kind == "CronJob":
         images = _images_by_container(pod_spec(workload.kind, context.get(workload).object))
         pods = [pod for pod in pods if _images_by_container(pod["spec"]) == images]
-    else:
-        pods = [pod for pod in pods if is_ready(pod)]
-    return {
-        str(status["name"]): found
-        for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp")))
-        for part in ("initContainerStatuses", "containerStatuses")
-        for status in value_at(pod, f"status.{part}") or []
-        if (found := digest(str(status.get("imageID", ""))))
-    }
+    elif not (pods := [pod for pod in pods if is_ready(pod)]) and (known := before_the_drain(context).get("digests")):
+        images = _images_by_container(pod_spec(workload.kind, context.get(workload).object))
+        return {name: known[image] for name, image in images.items() if image in known}
+    return dict(found for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp"))) for found in _digests(pod))
+
+
+def digests_of(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+    """Image → the digest that these Pods run."""
+    return {_images_by_container(pod["spec"])[name]: found for pod in pods for name, found in _digests(pod)}
+
+
+def _digests(pod: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    statuses = (status for part in ("initContainerStatuses", "containerStatuses") for status in value_at(pod, f"status.{part}") or [])
+    return ((str(status["name"]), found) for status in statuses if (found := digest(str(status.get("imageID", "")))))
 
 
 def images_of_app(context: Context, side: str, namespace: str) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from typing import Any
 
 from portkey_migrate.apps.fence import close_fence
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, app_pods, claims_of, copy_pods, nodes_of, nodes_responded, record_nodes
+from portkey_migrate.apps.nodes.waiting import before_the_drain
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.volsync import mover_of
 from portkey_migrate.apps.workloads.running_app import pods_of
@@ -227,7 +228,7 @@ def source_has_single_writer(context: Context) -> CheckResult:
 
 def _one_writer(context: Context, side: str) -> CheckResult:
     pods = [pod for pod in app_pods(context, side) if is_ready(pod)]
-    all_run = len(pods) >= sum(member.replicas for member in inventory_of(context).members)
+    all_run = len(pods) >= sum(member.replicas for member in inventory_of(context).members) or (side == "source" and before_the_drain(context))
     nodes, unused = nodes_of(pods), _unused_images(context, side) if all_run else set()
     addresses: dict[str, str] = {}
     for image, clients in _watchers(context).items():
@@ -253,7 +254,7 @@ def _one_writer(context: Context, side: str) -> CheckResult:
 
 def _unused_images(context: Context, side: str) -> set[str]:
     """The images that no Pod of the app mounts, such as those of a workload that is switched off."""
-    mounted = {(pod["metadata"]["namespace"], claim) for pod in app_pods(context, side) for claim in claims_of(pod)}
+    mounted = {(pod["metadata"]["namespace"], claim) for pod in app_pods(context, side) if nodes_of([pod]) for claim in claims_of(pod)}
     return {volume.image for volume in inventory_of(context).images if (volume.namespace, volume.claim) not in mounted}
 
 

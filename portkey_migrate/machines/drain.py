@@ -9,18 +9,20 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.assignment.pods import apps_of_pod
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.images import digests_of
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
-from portkey_migrate.apps.nodes.placement import device_of, place, places_of
+from portkey_migrate.apps.nodes.placement import device_of, is_selected, place, places_of
 from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, value_at
-from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
+from portkey_migrate.core.model.results import RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.text import count, listed, shell_word
 from portkey_migrate.machines.nodes import NodeStep
+from portkey_migrate.traffic.answers.record import read_answers
 
 
 def _left_on_node(ref: Ref, context: Context) -> Observation:
@@ -151,6 +153,25 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
     names = ", ".join(sorted(other.node["metadata"]["name"] for other in places))
     return ok(f"{count(len(moving), 'Pod fits', 'Pods fit')} on {names or 'no other node'}", **values)
+
+
+@check(real_case="../machines/k3s/test_node_checks.py::test_database_must_keep_a_node", reads=("source",), sources="facts/kubernetes#image-pulls")
+def waiting_apps_can_move(context: Context) -> CheckResult:
+    """Records the answers and images of the apps in `accept-waiting`, for their moves. None loses the only node of a database."""
+    node, records = context.node, {}
+    pods = [pod for pod in pods_on(context, node.name) if _is_accepted(pod, node, context)] if node and node.accept_waiting else []
+    bound = [name_of(pod) for pod in pods if sum(is_selected(pod, other) for other in context.list("source", "Node")) <= 1]
+    for app in sorted({app for pod in pods for app in apps_of_pod(context, "source", pod)}):
+        inventory = context.migration.expected(f"app/{app}")
+        assert isinstance(inventory, AppInventory)  # noqa: S101 (the subject is an app)
+        databases = {database.member for database in inventory.databases}
+        for member in (member for member in inventory.members if member.label in databases or member in inventory.replicated):
+            if any(name_of(pod) in bound for pod in context.pods(member.ref("source"))):
+                what = f"{app} could not move after this drain: its database {member.name} has to run on K3s for that, and selects only this node"
+                return block(what, f"let {member.kind} {member.name} run on another node of K3s too", cluster="source")
+        answers = {entry.place.key: entry.answer.stored() for entry in read_answers(context, inventory)[0] if not entry.has_failed}
+        records[f"app/{app}"] = {"answers": answers, "digests": digests_of(pods)}
+    return ok(f"recorded {listed([*records])}" if records else "no app will wait", cluster="source", **{RECORDED_ANSWERS: records})
 
 
 def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:

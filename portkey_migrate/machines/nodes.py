@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from portkey_migrate.apps.nodes.k3s_servers import REMOVE, STARTUP_TAINTS, labels_of
+from portkey_migrate.apps.nodes.on_talos import kept_labels, kept_taints
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, NodeInventory, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import Step
 
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
@@ -87,6 +88,9 @@ class RestoreLabelsAndTaints(Step):
     def ref(self, context: Context) -> Ref:
         return Ref("source", "Node", "", self.node)
 
+    def wanted(self, machine: NodeInventory) -> tuple[Mapping[str, str], Sequence[Mapping[str, str]]]:
+        return machine.labels, machine.taints
+
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         """The list of taints is written as a whole, so the step waits until the controllers have removed theirs."""
         observed = context.get(ref)
@@ -98,14 +102,27 @@ class RestoreLabelsAndTaints(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         """A label that the Node has again keeps its new value."""
         if context.machine is None or observed.object is None:
-            raise Blocked(f"K3s has no node {self.node}", hint="kubectl get nodes")
+            raise Blocked(f"{CLUSTERS[self.ref(context).system]} has no node {self.node}", hint="kubectl get nodes")
         labels, taints = labels_of(observed.object), value_at(observed.object, "spec.taints") or []
+        wanted_labels, wanted_taints = self.wanted(context.machine)
         present = {(taint["key"], taint["effect"]) for taint in taints}
-        lost = [taint for taint in context.machine.taints if (taint["key"], taint["effect"]) not in present]
+        lost = [taint for taint in wanted_taints if (taint["key"], taint["effect"]) not in present]
         return {
-            **{f"metadata.labels.{escape_key(key)}": value for key, value in context.machine.labels.items() if key not in labels},
+            **{f"metadata.labels.{escape_key(key)}": value for key, value in wanted_labels.items() if key not in labels},
             **({"spec.taints": [*taints, *lost]} if lost else {}),
         }
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return DeleteNode("source", self.node).name in recorded_changes
+
+
+class KeepLabelsAndTaints(RestoreLabelsAndTaints):
+    """Gives them to the Node on Talos. The configuration of a worker could not set them all (facts/talos#labels-and-taints-of-a-node)."""
+
+    kind = "keep-labels-and-taints"
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Node", "", self.node)
+
+    def wanted(self, machine: NodeInventory) -> tuple[Mapping[str, str], Sequence[Mapping[str, str]]]:
+        return kept_labels(machine.labels), kept_taints(machine.taints)

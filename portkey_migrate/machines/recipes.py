@@ -13,7 +13,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.drain import Drain, RestartPod
 from portkey_migrate.machines.k3s.hosts import DisableK3s, JoinThrough, KeepK3sStopped, StartAllOfK3s, StartK3s, StopK3s
-from portkey_migrate.machines.nodes import Cordon, DeleteNode, RemoveEtcdMember, RestoreLabelsAndTaints
+from portkey_migrate.machines.nodes import Cordon, DeleteNode, KeepLabelsAndTaints, RemoveEtcdMember, RestoreLabelsAndTaints
 from portkey_migrate.machines.proxmox.devices import replace_efi_disk
 from portkey_migrate.machines.proxmox.steps import CreateVm, DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
 from portkey_migrate.machines.talos.steps import ApplyConfig, LeaveEtcd, MakeSecrets, ReplaceK3s
@@ -101,7 +101,7 @@ def convert(node: Node, machine: NodeInventory) -> Recipe:
             install(node, machine),
             Check("talos-runs-from-its-disk"),
         ],
-        "joined": join_talos(node),
+        "joined": join_talos(node, machine),
     }
 
 
@@ -167,8 +167,9 @@ def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:
 # ---- shared with method `create` ----
 
 
-def join_talos(node: Node) -> list[Item]:
-    return [Check("talos-is-bootstrapped"), Check("node-has-joined"), *([EjectIso(node.vm)] if node.vm else [])]
+def join_talos(node: Node, machine: NodeInventory) -> list[Item]:
+    keep = [step] if any((step := KeepLabelsAndTaints(node.name)).wanted(machine)) else []
+    return [Check("talos-is-bootstrapped"), Check("node-has-joined"), *keep, *([EjectIso(node.vm)] if node.vm else [])]
 
 
 def look_for_data(node: Node) -> list[Item]:
@@ -205,7 +206,7 @@ def convert_stopped(node: Node, machine: NodeInventory) -> Recipe:
         # A disk of Proxmox can be detached only from a machine that is off. For any other disk, the operator decides before K3s stops.
         "detached": [Check("everything-is-exported"), *([*stop, *disk] if node.vm else [*disk, *stop])],
         "installed": [MakeSecrets(), *start_talos_iso(node, machine), install(node, machine), Check("talos-runs-from-its-disk")],
-        "joined": join_talos(node),
+        "joined": join_talos(node, machine),
     }
 
 
@@ -236,7 +237,7 @@ def create(node: Node, machine: NodeInventory) -> Recipe:
     return {
         "provisioned": [CreateVm(node.vm)],
         "installed": [MakeSecrets(), PowerOn(node.vm), ApplyConfig(node.name), Check("talos-runs-from-its-disk")],
-        "joined": join_talos(node),
+        "joined": join_talos(node, machine),
     }
 
 

@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import running_digests
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
+from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.namespace import CopySecret
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
 from portkey_migrate.apps.platform.shared_deployers import resource_name
@@ -108,7 +109,7 @@ class CopyObject(StepOnTalos):
         original = context.get(self._original).object
         if original is None:
             raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is not on the source any more")
-        out = cleaned(self.object_kind, original)
+        out = cleaned(self.object_kind, with_node_names(context, self.object_kind, original) if self.object_kind in WORKLOADS else original)
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class
         if self.object_kind in WORKLOADS and context.app is not None and (path := f"{WORKLOADS[self.object_kind].template}.spec.volumes") in out:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
+from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.workloads.pod_problems import why_it_waits
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, is_copy_pod
@@ -213,7 +214,7 @@ def place_of_app(context: Context, side: Side, namespace: str, claim: str) -> Pl
     reused = {volume.claim for volume in inventory.reused if volume.namespace == namespace}  # K3s may still use them
     for member in inventory.members:
         workload = context.get(member.ref(side)).object if member.namespace == namespace else None
-        spec = pod_spec(member.kind, workload)
+        spec = pod_spec(member.kind, with_node_names(context, member.kind, workload) if side == "source" else workload)
         folders = claims_of({"spec": {"volumes": with_claims(spec.get("volumes") or (), namespace, inventory)}})
         for of_pod in claims_of_pods(member.kind, workload, member.replicas):
             if claim in (claims := [*of_pod, *sorted(folders.difference(of_pod))]):

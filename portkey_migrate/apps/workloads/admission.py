@@ -8,6 +8,7 @@ from posixpath import normpath
 from typing import Any
 
 from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
+from portkey_migrate.apps.nodes.on_talos import labels_on_talos, named_nodes, with_node_names
 from portkey_migrate.apps.nodes.placement import is_selected
 from portkey_migrate.apps.storage.helper_pods import DEADLINE
 from portkey_migrate.core.checks import check
@@ -27,10 +28,9 @@ _CASE = "test_arrival.py::test_apps_arrive_as_they_ran"
 _REQUIRED_TERMS = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
 #: Node Feature Discovery sets these labels for the devices that it finds.
 _DETECTED_LABEL = "feature.node.kubernetes.io/"
-#: The labels that a node of Talos has without a setting for them.
-_USUAL_LABELS = (
-    *("kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch"),
-    "node-role.kubernetes.io/control-plane",
+_BY_NAME = (
+    "name the node of Talos in phases/migration.yaml, as `node-names: {OLD: NEW}`. That does not change an app from GitOps, which would set "
+    "it back at the commit: in Git, remove the selector, or allow both nodes with a node affinity"
 )
 
 
@@ -48,15 +48,15 @@ def node_selectors_match(context: Context) -> CheckResult:
     inventory, unmatched, is_final = inventory_of(context), [], context.has_target
     for member in starting_members(context):
         copy = context.get(member.ref("target")).object if context.has_target else None
-        spec = running_spec(member, copy or context.get(member.ref("source")).object)
+        spec = running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
         if _demands(spec) and not _has_a_node(context, spec):
             unmatched.append(f"{member.kind} {member.name} ({', '.join(_demands(spec))})")
+            fix = _BY_NAME if named_nodes(spec) else "give a node of Talos these labels, or let the selector match on both clusters"
             # Git can have another selector for Talos.
             is_final &= copy is not None or not (context.uses("target", ARGOCD) and inventory.applications)
     values = {"value": len(unmatched), "threshold": 0, "cluster": "target"}
     if not unmatched:
         return ok("no workload asks for a node that Talos lacks", **values)
-    fix = "give a node of Talos these labels, or change the selector so that it matches on both clusters"
     if not context.has_target:
         return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
     # A device that is connected during the move can bring its label with it. `init` writes `while-stopped` for any node selector.
@@ -165,15 +165,15 @@ def _demands(spec: Spec) -> list[str]:
 
 
 def _has_a_node(context: Context, spec: Spec) -> bool:
-    """Before Talos exists, its nodes are taken to be those of K3s with only the usual labels."""
-    nodes = context.list("target", "Node") if context.has_target else [_with_usual_labels(node) for node in context.list("source", "Node")]
+    nodes = context.list("target", "Node") if context.has_target else [_expected(context, node) for node in context.list("source", "Node")]
     return any(is_selected({"spec": spec}, node) and spec.get("nodeName") in (None, "", node["metadata"]["name"]) for node in nodes)
 
 
-def _with_usual_labels(node: Mapping[str, Any]) -> Mapping[str, Any]:
-    """K3s gives the label of a role the value `true`, and Talos an empty one."""
-    labels = {label: value for label, value in (value_at(node, "metadata.labels") or {}).items() if label in _USUAL_LABELS}
-    return {"metadata": {**node["metadata"], "labels": {label: "" if label.startswith("node-role.") else value for label, value in labels.items()}}}
+def _expected(context: Context, node: Spec) -> Spec:
+    """What Talos will have for a node of K3s. Another machine has neither its labels nor, unless the plan says so, its name."""
+    name, plan = node["metadata"]["name"], context.plan
+    new_name = name if plan is None or name in plan.nodes else plan.node_names.get(name, "")
+    return {"metadata": {"name": new_name, "labels": labels_on_talos(node, new_name, is_converted=plan is not None and name in plan.nodes)}}
 
 
 # ---- the nodes that will run the app ----

@@ -7,6 +7,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
+from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.storage.nfs import share_of, shares_of_pod
 from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import NO_DATA, check
@@ -90,6 +91,8 @@ def source_is_serving(context: Context) -> CheckResult:
         return by_hand
     if switched:
         return block("; ".join(switched), f"change that back, or prepare it again: migrate rollback {context.subject} --to planned", **values)
+    if not_ready and before_the_drain(context):
+        return warn(f"{WAITS}. After the switchover, it can return only with that machine", **values)
     if not_ready:
         return block("; ".join(not_ready), [f"kubectl get pods -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
     if off := [f"{member.kind} {member.name}" for member in inventory.members if is_off(member)]:
@@ -132,7 +135,7 @@ def app_runs_on_target(context: Context) -> CheckResult:
 @check(confirms="serves:source", scenario="source-pod-broken", when="moving", reads=("source",), sources="facts/kubernetes#endpoints")
 def app_runs_on_source(context: Context) -> CheckResult:
     """All Pods of an app without an Ingress are ready on the source."""
-    return pods_are_ready(context, "source")
+    return warn(WAITS) if before_the_drain(context) else pods_are_ready(context, "source")
 
 
 def pods_are_ready(context: Context, side: str) -> CheckResult:

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any
 
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
+from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.storage.postgres import takes_writes
 from portkey_migrate.apps.workloads.pod_problems import explain, log_excerpts
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
@@ -234,6 +235,8 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
         where = sorted({pod["spec"].get("nodeName", "") for pod in pods})
         return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have ended", **values)
     watch = Ref(change.ref.system, "Pod", change.ref.namespace, "")
+    if replicas and change.ref.system == "source" and before_the_drain(context):
+        return warn(WAITS, **values)
     if replicas:
         why, command = explain(context, change.ref, pods)
         message = f"{values['ready']} of {replicas} Pods ready, {len(pods)} created{f': {why}' if why else ''}"

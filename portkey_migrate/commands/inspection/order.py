@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.core.model import App, Cluster, Node, Plan
+from portkey_migrate.data.discovery import pod_specs
 from portkey_migrate.moves.order.needs import Needs
-from portkey_migrate.moves.order.search import Search
+from portkey_migrate.moves.order.search import Order, Search
 from portkey_migrate.moves.proposed_methods import Proposal
 
 SOAK = 48 * 3600.0
@@ -40,3 +43,19 @@ def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapp
     needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""))
     first = sorted(by_risk, key=lambda name: (not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]], name not in simple))
     return Search(needs, [*machines], together, first)
+
+
+def nodes_named_by_apps(needs: Needs) -> list[str]:
+    apps = (app for name, app in needs.assignment.apps.items() if needs.can_rename(name))
+    return sorted({node for app in apps for spec in pod_specs(needs.assignment, app) for node in named_nodes(spec)} & needs.k3s.keys())
+
+
+def with_other_names(search: Search) -> Order:
+    """If apps name machines that leave K3s only after them, an order may work in which another machine stands for those."""
+    order = search.order()
+    late = [node for node in nodes_named_by_apps(search.needs) if order.obstacle and node in order.waves[-1].machines]
+    for other in (machine for machine in order.machines if late and machine not in late):
+        plan = replace(search.needs.plan, node_names=dict.fromkeys(late, other))
+        if not (found := replace(search, needs=replace(search.needs, plan=plan)).order()).obstacle:
+            return found._replace(node_names={node: [other, node] for node in late})
+    return order

@@ -140,6 +140,7 @@ class Node:
     accept_waiting: tuple[str, ...] = ()  # apps whose Pods may wait until another node has room for them
     restart_any_time: tuple[str, ...] = ()  # apps that the drain may restart outside their window
     all_at_once: bool = False  # everything on K3s was stopped before
+    agent: bool = False  # it is no server of K3s
 
     @property
     def method(self) -> str:
@@ -249,7 +250,7 @@ class Plan:
     relay_image: str = DEFAULT_IMAGE
     connection_wait: float = DEFAULT_WAIT
     helper_images: Mapping[str, str] = field(default_factory=dict)  # by purpose, as in `core/cluster/own_pods.py`
-    node_names: Mapping[str, str] = field(default_factory=dict)  # a node of K3s → the node of Talos that stands for it
+    node_names: Mapping[str, str] = field(default_factory=dict)  # a node of K3s → the node of Talos that stands for it in copied workloads
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

@@ -167,6 +167,7 @@ class Entry(BaseModel):
 PRODUCTS = ("gitops", "ingress")
 
 
+NodeName = Annotated[str, AfterValidator(_matches(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?", "should be the name of a node"))]
 NamespacedName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME"))]
 
 
@@ -251,6 +252,7 @@ class NodeEntry(MachineEntry):
     vm: Annotated[int, Field(ge=100, description="VM id in Proxmox VE")] | None = None
     mac: MacAddress | None = Field(None, description="MAC address by which a machine without `vm` is recognized.")
     becomes: Literal["controlplane", "worker"]
+    agent: bool = Field(default=False, description="It is an agent of K3s, so `migrate lint` does not count it as a member of etcd.")
     new: NewNode | None = None
     install_disk: Annotated[str, AfterValidator(_matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1"))] | None = Field(
         None, description="Disk for Talos, as the old system names it. Required if a machine without `vm` has more than one."
@@ -336,6 +338,7 @@ class MigrationFile(Entry):
         None, description="Stops everything, converts all machines, and starts everything on Talos. Without it, apps and machines move one by one."
     )
     nodes: dict[Name, NodeEntry] = Field(default_factory=dict)
+    node_names: dict[NodeName, NodeName] = Field(default_factory=dict, description="For a node of K3s: the node of Talos that stands for it.")
     leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
     copy_kinds: list[KindName] = Field(
         default_factory=list,

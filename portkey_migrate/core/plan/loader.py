@@ -143,6 +143,7 @@ class _Loader:
                 name: self._with_strategy(_node(name, one, migration.target.machines, migration_document), made_apps)
                 for name, one in migration.nodes.items()
             },
+            node_names=migration.node_names,
             apps=made_apps,
             tasks=self.tasks,
             phases=tuple(one for one in made_phases if one is not None),
@@ -394,6 +395,7 @@ def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) ->
         name=name,
         vm=entry.vm or 0,
         becomes=entry.becomes,
+        agent=entry.agent,
         new=entry.new.model_dump() if entry.new else None,
         where=_where(doc, ("nodes", name)),
         machine=MachineSettings(**settings),

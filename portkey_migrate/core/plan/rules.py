@@ -98,15 +98,15 @@ def _etcd_outlives_a_member(plan: Plan) -> Iterator[Found]:
     """With one or two members, etcd stops when one of them is lost (facts/etcd#two-members)."""
     if plan.all_at_once is not None:
         return
-    k3s = {name for name, node in plan.nodes.items() if node.new is None}
+    k3s = servers = {name for name in plan.k3s_machines if not plan.nodes[name].agent}
     talos: set[str] = set()
     for phase in plan.phases:
         nodes = [item for row in phase.items for item in row if item.subject.startswith("node/")]
         moved = [item.subject[5:] for item in nodes]
-        k3s -= set(moved)
+        k3s = k3s - set(moved)
         talos |= {name for name in moved if plan.nodes[name].becomes == "controlplane"}
         if moved:
-            for side, left in (("source", k3s), ("target", talos)):
+            for side, left in (("source", k3s if k3s != servers else set()), ("target", talos)):
                 if left and len(left) < _SURVIVES_ONE_LOSS:
                     members = f"{len(left)} member{'s' if len(left) > 1 else ''} ({', '.join(sorted(left))})"
                     message = f"after {phase.name}, etcd of the {side} has {members} and does not survive the loss of a member"
@@ -117,7 +117,7 @@ def _the_last_k3s_server_goes_last(plan: Plan) -> Iterator[Found]:
     """Without a K3s server, no app can be rolled back (facts/etcd#the-last-server)."""
     if plan.all_at_once is not None:
         return
-    left = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None}
+    left = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None and not node.agent}
     last = ""
     for phase in plan.phases:
         for row in phase.items:

@@ -13,6 +13,7 @@ from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
 from portkey_migrate.apps.nodes.k3s_servers import is_server, own_taints
 from portkey_migrate.apps.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
 from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.nodes.on_talos import HOSTNAME, kept_taints, labels_on_talos, renamed
 from portkey_migrate.apps.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import is_finished
@@ -33,7 +34,6 @@ DISK = "disk"
 _SYSTEM = {"cpu": 0.15, "memory": 512 * MIB, "pods": 2}
 CONTROL_PLANE = {"cpu": 0.26, "memory": 960 * MIB, "pods": 3}
 _MAX_PODS = 110
-_HOSTNAME = "kubernetes.io/hostname"
 
 
 class Pod(NamedTuple):
@@ -88,7 +88,7 @@ class Needs:
     def _as_talos(self, machine: Node) -> Object:
         """A converted machine keeps its labels, taints and devices."""
         node = self._k3s_nodes.get(machine.name) or {"metadata": {"labels": {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}}}
-        labels, offers = {**labels_of(node), _HOSTNAME: machine.name}, {**(value_at(node, "status.allocatable") or {}), "pods": _MAX_PODS}
+        labels, offers = labels_on_talos(node, machine.name), {**(value_at(node, "status.allocatable") or {}), "pods": _MAX_PODS}
         if machine.new is not None:
             offers |= {"cpu": machine.new["cpu"], "memory": machine.new["memory"] * MIB}
         for document in documents_of(machine, self.plan):
@@ -97,7 +97,7 @@ class Needs:
             offers["pods"] = next(filter(None, limits), offers["pods"])
         disk = machine.machine.disk * GIB if machine.vm else None if machine.install_disk else value_at(node, "status.capacity.ephemeral-storage")
         status = {"allocatable": offers, "capacity": {"ephemeral-storage": self.disks.get(machine.name) or disk}}
-        return {"metadata": {"name": machine.name, "labels": labels}, "spec": {"taints": own_taints(node)}, "status": status}
+        return {"metadata": {"name": machine.name, "labels": labels}, "spec": {"taints": kept_taints(own_taints(node))}, "status": status}
 
     @cached_property
     def k3s(self) -> Mapping[str, Resources]:
@@ -153,13 +153,14 @@ class Needs:
                 node = pod["spec"].get("nodeName", "")
                 yield Pod(workload, requests_of(pod), frozenset([node]) if node and device_of(pod) else _allowed(pod, self._k3s_nodes.items()), node)
 
-    @cached_property
-    def _talos_names(self) -> Sequence[tuple[str, Object]]:
-        """The nodes of Talos, and each one again with the name of a node of K3s for which it stands."""
-        nodes = self._talos_nodes
-        pairs = ((old, new) for old, new in self.plan.node_names.items() if new in nodes)
-        renamed = [(new, {**nodes[new], "metadata": {"name": old, "labels": {**labels_of(nodes[new]), _HOSTNAME: old}}}) for old, new in pairs]
-        return [*nodes.items(), *renamed]
+    def can_rename(self, app: str) -> bool:
+        """An app from GitOps keeps the names of nodes that Git has."""
+        deployers = self.assignment.apps[app].deployed_by if self.plan.target.products.get("gitops") != "none" else ()
+        return all(key.kind.startswith("HelmChart") for key in deployers)
+
+    def _machines_for(self, app: str, pod: Object) -> frozenset[str]:
+        names = self.plan.node_names
+        return _allowed(renamed("Pod", pod, names) if names and self.can_rename(app) else pod, self._talos_nodes.items())
 
     @cached_property
     def others(self) -> AppNeeds:
@@ -168,7 +169,9 @@ class Needs:
         workloads = [key for key in {**self.assignment.index.workloads, **self._running} if not places[key].apps]
         platform = [key for key in workloads if key in self.assignment.platform and not self.joined]
         pods = ((key, pod) for key in platform for pod in self._pods_of(key) if all(is_selected(pod, node) for node in self._k3s_nodes.values()))
-        return AppNeeds([*self._on_k3s(workloads)], [Pod(key, _common(requests_of(pod)), _allowed(pod, self._talos_names)) for key, pod in pods])
+        free = ((key, {"spec": {**pod["spec"], "nodeSelector": {}, "affinity": {}}}) for key, pod in pods)  # Talos has other labels for roles
+        on_talos = [Pod(key, _common(requests_of(pod)), _allowed(pod, self._talos_nodes.items())) for key, pod in free]
+        return AppNeeds([*self._on_k3s(workloads)], on_talos)
 
     # ---- apps ----
 
@@ -208,7 +211,7 @@ class Needs:
                 if app.usb or app.while_stopped:  # a person brings its device to a machine, which gets the labels with it
                     yield Pod(workload, _common(requests), frozenset(app.usb[:1] or self._talos_nodes))
                 else:
-                    yield Pod(workload, requests, _allowed(pod, self._talos_names), is_apart=_avoids_its_like(pod))
+                    yield Pod(workload, requests, self._machines_for(app.name, pod), is_apart=_avoids_its_like(pod))
 
     @cached_property
     def _on_machines(self) -> Sequence[Data]:
@@ -240,4 +243,4 @@ def _common(requests: Resources) -> Resources:
 
 def _avoids_its_like(pod: Object) -> bool:
     terms = value_at(pod, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution") or ()
-    return any(term.get("topologyKey") == _HOSTNAME and selects_labels(term.get("labelSelector"), labels_of(pod)) for term in terms)
+    return any(term.get("topologyKey") == HOSTNAME and selects_labels(term.get("labelSelector"), labels_of(pod)) for term in terms)

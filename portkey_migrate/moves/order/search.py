@@ -30,6 +30,7 @@ class Order(NamedTuple):
     control_planes: Sequence[str]
     waiting: Mapping[str, Sequence[str]]  # by machine: what is down from its drain on
     obstacle: str = ""  # with the ways out; "": the order works
+    node_names: Mapping[str, Sequence[str]] = {}  # for a node that apps name: those that can stand for it. The order relies on the first
 
     @property
     def machines(self) -> list[str]:

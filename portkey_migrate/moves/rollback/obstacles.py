@@ -81,7 +81,7 @@ def _start_on_k3s(context: Context, member: Member) -> Iterator[CheckResult]:
         if all(reasons.values()):
             waits_for_device = context.app is not None and bool(context.app.usb or context.app.while_stopped)
             what = f"no node of K3s can run {name}: {', '.join(f'{node} ({reason})' for node, reason in reasons.items())}"
-            yield (warn if waits_for_device else block)(what, "uncordon a node of K3s, remove its taint, or make room on it")
+            yield (warn if waits_for_device else block)(what, "uncordon a node of K3s, remove its taint, make room on it, or roll back a machine")
     template = pod_spec(member.kind, workload)
     needed = [(kind, setting) for kind in ("Secret", "ConfigMap") for setting, optional in settings_of(template, kind) if not optional]
     for kind, missing in (*(("PersistentVolumeClaim", claim) for claim in claims_of_pods(member.kind, workload, 0)[0]), *needed):

@@ -43,6 +43,7 @@ DRAIN = (
     "reboots-are-paused",
     "talos-disks-have-room",
     "talos-gets-the-registries",
+    "waiting-apps-can-move",
 )
 
 

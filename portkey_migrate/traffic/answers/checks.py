@@ -6,12 +6,14 @@ from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
 from typing import Any
 
+from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.workloads.running_app import pods_are_ready
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Ref, Side, value_at
+from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
@@ -40,11 +42,14 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     """Records how each host, path and port answers on K3s. None fails, and behind a login or a redirect the app's Service answers too."""
     if probe_checks.is_used(context):
         return probe_checks.hosts_answer_before_the_move(context)
+    if earlier := before_the_drain(context):
+        answers_record.keep(context, {key: Answer.restored(answer) for key, answer in earlier["answers"].items()})
+        return ok("the answers from before the drain count", cluster="source", **{RECORDED_ANSWERS: earlier["answers"]})
     inventory = inventory_of(context)
     recorded, without_address = answers_record.read_answers(context, inventory)
     shown = {entry.place.backend for entry in recorded if entry.answer.is_success}
     hidden = [entry for entry in recorded if entry.place.backend is not None and entry.place.backend not in shown and not entry.answer.is_failure]
-    failing = [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.place.path and entry.answer.is_failure]
+    failing = [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.has_failed]
     failing += [_behind(entry) for entry in hidden if _is_dead(context, entry)]
     values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
@@ -84,6 +89,8 @@ def target_ingress_answers(context: Context) -> CheckResult:
     """The routes and ports of Talos answer as those of K3s did. Until the switchover they lead to the app on K3s, through its relay."""
     if probe_checks.is_used(context):
         return probe_checks.target_ingress_answers(context)
+    if before_the_drain(context):
+        return skip(WAITS)
     comparison = Comparison(context, inventory_of(context), context.subject, addresses_as_now=True)
     requests = [*comparison.at_addresses("target", comparison.places, serves=False), *comparison.at_services("target", comparison.hidden, own=False)]
     result = compare(comparison, "target-ingress-answers", requests, ANY_DIFFERENCE, "target")
@@ -181,6 +188,8 @@ def source_answers(context: Context) -> CheckResult:
 
     An ingress controller that loads a route before its endpoint exists answers 503 until its next sync (ingress-nginx: 3.3 s later).
     """
+    if before_the_drain(context):
+        return skip(WAITS)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     places = [place for place in comparison.backends if (before := comparison.before(place)) is None or before.service_is_own]
     own = answers_record.own_pods(context, comparison.inventory, "source") if places else set()
@@ -210,6 +219,8 @@ def source_answers_publicly(context: Context) -> CheckResult:
     """After a rollback, the app answers at the addresses of K3s, and at that of Talos for each name that leads there."""
     if probe_checks.is_used(context):
         return probe_checks.source_answers_publicly(context)
+    if before_the_drain(context):
+        return warn(WAITS)
     comparison = Comparison(context, inventory_of(context), context.subject, in_downtime=True)
     if not any(place.path for place in comparison.places) and not (ready := pods_are_ready(context, "source")).passes:
         return ready

@@ -187,6 +187,10 @@ class Recorded(NamedTuple):
     answer: Answer
     pod: PodAnswer | None  # None: no Pod was asked
 
+    @property
+    def has_failed(self) -> bool:
+        return bool(self.place.path) and self.answer.is_failure
+
 
 def read_answers(context: Context, inventory: AppInventory, side: Side = "source") -> tuple[list[Recorded], list[Place]]:
     """The answers of a cluster now, and the places for which it has no address."""

@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import App, Member, Node, Plan
 from portkey_migrate.core.model import Cluster as PlannedCluster
+from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
@@ -29,7 +30,7 @@ GPU = "gpu.intel.com/i915"
 TESTED_ELSEWHERE = (
     "addresses-have-one-owner", "control-planes-accept-pods", "disk-for-talos-is-certain", "installer-image-exists", "network-fits-talos",
     "no-name-ends-with-k3s", "plan-can-finish", "talos-configuration-is-valid", "talos-disks-have-room", "talos-etcd-is-healthy",
-    "talos-gets-the-registries", "talos-secrets-fit", "talosctl-has-the-machines-version", "vm-snapshot-exists",
+    "talos-gets-the-registries", "talos-secrets-fit", "talosctl-has-the-machines-version", "vm-snapshot-exists", "waiting-apps-can-move",
 )  # fmt: skip
 IDS = sorted(id_ for id_ in CHECKS if id_ in (*CONVERSION, *DRAIN) and id_ not in TESTED_ELSEWHERE)
 OF_THE_CLUSTER = ("etcd-snapshot-is-fresh", "k3s-keeps-quorum", "reboots-are-paused")
@@ -261,6 +262,18 @@ def test_relay_is_restarted_at_any_time(home: Home) -> None:
     context = with_jellyfin(home)
     home.source.objects["Pod", "media", "media"]["metadata"]["labels"][RELAY_LABEL] = "server"
     assert check_by_id("drained-pods-come-back").run(context).verdict == "ok"
+
+
+@pytest.mark.parametrize(("selector", "verdict"), [({}, "ok"), ({"kubernetes.io/hostname": "metal2"}, "block")])
+def test_database_must_keep_a_node(home: Home, selector: dict[str, str], verdict: str) -> None:
+    """Its rows are counted and dumped on K3s before it moves."""
+    context = replace(with_jellyfin(home), node=replace(NODE, accept_waiting=("jellyfin",)))
+    home.source.objects["Pod", "media", "media"]["spec"]["nodeSelector"] = selector
+    app = replace(
+        INVENTORY, members=(Member("Deployment", "media", "server", 1),), hosts=(), databases=(Database("media", "server", "main", "postgres"),)
+    )
+    context.migration.expected = lambda _: app
+    assert check_by_id("waiting-apps-can-move").run(context).verdict == verdict
 
 
 def test_waiting_pod_is_accepted_by_the_name_of_its_app(home: Home) -> None:

@@ -94,7 +94,7 @@ _STEPS = (
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images restore-strategy"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address"),
     ("", "", "keep-sender end-copy end-receiver end-pull end-export"),
-    ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints talos-secrets pin-target"),
+    ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints keep-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----
     ("", "", "probe close closed-service proxy-service proxy-endpoints traefik-probe traefik-probe-middleware traefik-close traefik-transport"),
     ("", "", "traefik-proxy-service called-service open-to-calls open-node-ports lead-calls lead-calls-back stop-leading-calls end-leading-calls"),

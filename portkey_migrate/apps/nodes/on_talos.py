@@ -1,0 +1,67 @@
+"""What the names, labels and taints of K3s' nodes become on Talos."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from copy import deepcopy
+from typing import Any
+
+from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, labels_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ARGOCD, FLUX
+from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.model import value_at
+
+HOSTNAME = "kubernetes.io/hostname"
+#: The keys that describe K3s, its operating system or a role in its control plane, and those that each kubelet sets itself.
+_NOT_KEPT = re.compile(
+    r"(beta\.)?kubernetes\.io/(hostname|os|arch)|(beta|node)\.kubernetes\.io/instance-type|node-role\.kubernetes\.io/(control-plane|master|etcd)"
+    r"|(.*\.)?(k3s|cattle)\.io/.*|feature\.node\.kubernetes\.io/(kernel|system)-.*"
+)
+
+
+def kept_labels(labels: Mapping[str, str]) -> dict[str, str]:
+    return {key: value for key, value in labels.items() if not _NOT_KEPT.fullmatch(key)}
+
+
+def kept_taints(taints: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
+    """`taints`: the result of `own_taints`."""
+    return [taint for taint in taints if not _NOT_KEPT.fullmatch(taint["key"])]
+
+
+def labels_on_talos(node: Mapping[str, Any], name: str, *, is_converted: bool = True) -> dict[str, str]:
+    """Of the node that a node of K3s becomes, or that stands for it. The label of a control plane has no value on Talos."""
+    usual = {key: value for key, value in labels_of(node).items() if key.endswith(("kubernetes.io/os", "kubernetes.io/arch"))}
+    role = {CONTROL_PLANE: ""} if CONTROL_PLANE in labels_of(node) else {}
+    return {**(kept_labels(labels_of(node)) if is_converted else {}), **usual, **role, HOSTNAME: name}
+
+
+def _places_of_names(spec: Any) -> Iterator[tuple[Any, str | int]]:
+    """Each mapping or list in which the spec of a Pod names a node, with the key or index."""
+    yield from ((holder, key) for holder, key in ((spec, "nodeName"), (spec.get("nodeSelector") or {}, HOSTNAME)) if holder.get(key))
+    affinity = value_at(spec, "affinity.nodeAffinity")
+    required = value_at(affinity, "requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms") or ()
+    preferred = (term["preference"] for term in value_at(affinity, "preferredDuringSchedulingIgnoredDuringExecution") or ())
+    for rule in (rule for term in (*required, *preferred) for rules in term.values() for rule in rules or ()):
+        if rule["key"] in (HOSTNAME, "metadata.name"):
+            yield from ((rule["values"], index) for index in range(len(rule.get("values") or ())))
+
+
+def named_nodes(spec: Mapping[str, Any]) -> set[str]:
+    return {holder[key] for holder, key in _places_of_names(spec)}
+
+
+def with_node_names(context: Context, kind: str, workload: Any) -> Any:
+    """A workload whose Pods name the nodes of Talos that stand for those of K3s, unless GitOps would set that back at the commit."""
+    names, app = context.plan.node_names if context.plan is not None else {}, context.inventory
+    if not names or app is None or (app.deployed_by and context.uses("target", FLUX)) or (app.applications and context.uses("target", ARGOCD)):
+        return workload
+    return renamed(kind, workload, names)
+
+
+def renamed(kind: str, workload: Any, names: Mapping[str, str]) -> Any:
+    copy = deepcopy(workload)
+    for holder, key in _places_of_names(copy["spec"] if kind == "Pod" else pod_spec(kind, copy)):
+        holder[key] = names.get(holder[key], holder[key])
+    return copy

@@ -59,7 +59,7 @@ def node_selectors_match(context: Context) -> CheckResult:
         return ok("no workload asks for a node that Talos lacks", **values)
     if not context.has_target:
         return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
-    # A device that is connected during the move can bring its label with it. `init` writes `while-stopped` for any node selector.
+    # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
     is_detected = all(_DETECTED_LABEL in workload for workload in unmatched)
     waits_for_device = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
     return (block if is_final and not waits_for_device else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)

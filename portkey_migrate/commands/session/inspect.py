@@ -296,7 +296,7 @@ def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
         leave_behind={"objects": texts_at(settings, "leave-behind.objects")},
     )
     planned = assign(home.source.cluster, plan)
-    covered = {app.name for app in home.apps if any(planned.places[key].assignment != "unassigned" for key in app.workloads)}
+    covered = {app.name for app in home.apps if any(planned.places[key].assignment not in ("unassigned", "platform") for key in app.workloads)}
     return covered, {name for name, app in planned.apps.items() if not app.workloads}
 
 

@@ -10,6 +10,7 @@ from portkey_migrate.apps.nodes.devices import has_portable_device
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import app_entry
 from portkey_migrate.commands.inspection.home import Home, warnings
+from portkey_migrate.commands.session.inspect import _planned_apps
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Selector
@@ -119,3 +120,9 @@ def test_each_class_of_ingress_nginx_is_installed_and_needs_no_warning(from_helm
     assert [routes_are_served(context_of(home, plan, name)).verdict for name in plan.apps] == ["ok", "ok"]
     del plan.tasks["install-ingress-nginx"]
     assert [routes_are_served(context_of(home, plan, name)).verdict for name in plan.apps] == ["warn", "ok"]
+
+
+def test_new_app_does_not_count_as_planned_because_of_its_agent(tmp_path):
+    write(home_with(*website("wiki", "wiki")), tmp_path)
+    later = home_with(*website("wiki", "wiki"), *website("health", "health"), workload("DaemonSet/health/health-agent", pods=mounting("/proc")))
+    assert _planned_apps(later, tmp_path) == ({"wiki"}, set())

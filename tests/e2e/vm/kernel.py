@@ -8,7 +8,7 @@ from tests.e2e import programs
 #: In the order in which they are loaded. The disk on the AHCI controller thereby becomes sda, and that on the IDE controller sdb.
 MODULES = (
     "loop squashfs configfs efivarfs overlay xfs vfat nls_cp437 nls_ascii nls_utf8 br_netfilter nf_tables virtio_rng virtio_net "
-    "e1000 sd_mod ahci ata_piix"
+    "e1000 sd_mod ahci ata_piix ext4 xhci_pci usb_storage"
 )
 #: Talos refuses to start without the first three. Of the security modules it needs Yama. The kernel's test of its timer fails on a busy computer.
 NEEDED = "talos.platform=metal slab_nomerge pti=on console=ttyS0 printk.devkmsg=on no_timer_check lsm=yama"

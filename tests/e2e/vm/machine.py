@@ -1,10 +1,11 @@
 """A machine of the site in QEMU, with the same disks and cards as its K3s host. The processor is emulated, so /dev/kvm is not needed."""
 
+import json
 import socket
 import time
 
 from tests.e2e import programs
-from tests.e2e.site.network import ip
+from tests.e2e.site.network import ip, run
 from tests.e2e.site.waiting import wait_for
 from tests.e2e.vm import kernel
 from tests.e2e.vm.drives import Drive
@@ -26,10 +27,16 @@ class VirtualMachine:
         self._computer, self._initramfs = computer, initramfs
         self._process = f"qemu-{machine.folder.name}"
         self._taps = []
+        self._monitor = machine.folder / "monitor"
 
     def start_from_iso(self):
         """QEMU loads the kernel and the initramfs, as the boot loader of the ISO would."""
         self._start(["-kernel", kernel.image(), "-initrd", self._initramfs, "-append", f"{kernel.ARGUMENTS} talos.halt_if_installed=1"])
+
+    def start_without_installer(self, serial):
+        """Talos counts as installed where it finds a partition META, and adds its other partitions to that disk itself."""
+        run("sfdisk", "--no-tell-kernel", "--wipe-partitions=always", self.drives[serial].file, input="label: gpt\nsize=1MiB, name=META\n")
+        self._start(["-kernel", kernel.image(), "-initrd", self._initramfs, "-append", kernel.ARGUMENTS])
 
     def start_from_disk(self, serial):
         """Only the firmware runs, with this disk first in the boot order."""
@@ -40,6 +47,22 @@ class VirtualMachine:
         self._computer.stop(self._process)
         ip([], *(f"link delete {tap}" for tap in self._taps))
         self._taps.clear()
+
+    def plug_in(self, drive):
+        """Connects a disk to the USB port of the running machine, once."""
+        self._tell_qemu("blockdev-add", {"node-name": drive.file.stem, "driver": "file", "filename": str(drive.file)})
+        self._tell_qemu("device_add", {"id": "usb-disk", "driver": "usb-storage", "drive": drive.file.stem})
+
+    def unplug(self):
+        self._tell_qemu("device_del", {"id": "usb-disk"})
+
+    def _tell_qemu(self, command, arguments):
+        with socket.socket(socket.AF_UNIX) as connection, connection.makefile() as lines:
+            connection.connect(str(self._monitor))
+            for request in ({"execute": "qmp_capabilities"}, {"execute": command, "arguments": arguments}):
+                connection.sendall(json.dumps(request).encode())
+                answer = next(message for message in map(json.loads, lines) if message.keys() & {"return", "error"})
+                assert "error" not in answer, answer
 
     def console(self):
         """What the firmware, the kernel and Talos have printed in all starts."""
@@ -58,7 +81,8 @@ class VirtualMachine:
     def _start(self, system, first_disk=""):
         # Nehalem is the simplest processor that Talos accepts.
         board = "-nodefaults -machine pc -accel tcg -cpu Nehalem -smp 1 -m 3G -display none -serial stdio -no-reboot -device virtio-rng-pci"
-        options = [*board.split(), *self._disk_options(first_disk), *self._plug_in_cards(), *system]
+        usb = ["-device", "qemu-xhci,addr=10", "-qmp", f"unix:{self._monitor},server=on,wait=off"]  # its slot is after those of the cards
+        options = [*board.split(), *usb, *self._disk_options(first_disk), *self._plug_in_cards(), *system]
         self._computer.start(self._process, ["qemu-system-x86_64", *options])
         self.wait_for("the API of Talos", lambda: socket.create_connection((self.machine.address, API_PORT), 5).close() or True)
 

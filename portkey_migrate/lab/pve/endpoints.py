@@ -69,6 +69,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint("GET", "/access/permissions", _params("string", "path userid"), (), "permissions"),
     Endpoint("GET", "/cluster/resources", {"type": Param("string", format="vm|storage|node|sdn")}, (), "resources"),
     Endpoint("GET", "/nodes/{node}/status", {}, (), "node_status"),
+    Endpoint("GET", "/storage", {}, (), "storage_list"),
     Endpoint("GET", _STORAGE + "/{storage}/status", {}, (), "storage_status"),
     Endpoint("GET", _STORAGE + "/{storage}/content", _params("string", "content") | _params("integer", "vmid"), (), "storage_content"),
     Endpoint("POST", "/nodes/{node}/qemu", {**OPTIONS, "vmid": Param("integer", required=True)}, (), "create_vm"),

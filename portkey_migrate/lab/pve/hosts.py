@@ -110,6 +110,10 @@ class Reads:
             raise PveError(500, f"storage '{names['storage']}' does not exist")
         return storage
 
+    def _storage_list(self, *_: Any) -> Any:
+        types = {name: storage.type for host in self.hosts.values() for name, storage in host.storages.items()}
+        return [{"storage": name, "type": type_} for name, type_ in types.items() if not self.privileges.isdisjoint(PRIVILEGES["/storage"])]
+
     def _storage_status(self, _: Any, names: Mapping[str, str], *__: Any) -> Any:
         return self._storage(names).status()
 

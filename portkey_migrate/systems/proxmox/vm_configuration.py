@@ -46,6 +46,11 @@ def drives(config: Mapping[str, str]) -> dict[str, dict[str, Any]]:
     return out
 
 
+def disks(raw: Mapping[str, Any]) -> set[str]:
+    """The volumes that a snapshot with this configuration covers."""
+    return {value.partition(",")[0] for key, value in shown(raw).items() if (_has_volume(key) or key == "tpmstate0") and "media=cdrom" not in value}
+
+
 def uuid(raw: Mapping[str, Any]) -> str:
     """The UUID that a VM keeps for its whole life. Another VM with the same id has another one."""
     found = _UUID.search(str(raw.get("smbios1", "")))

@@ -195,3 +195,25 @@ def test_machine_that_cannot_be_restored_or_stopped_refuses_the_restore(middles,
         assert (result.code, refusal in result.err) == (3, True), result
         assert not any(line["verb"] == "qmrollback" for line in operator.lab.ask("ledger"))
         assert operator.run_command("advance", "task", "users-are-informed").code == 0
+
+
+def test_later_snapshots_on_zfs_refuse_the_restore_before_any_vm_stops(tmp_path, monkeypatch):
+    def add_snapshots_on(world, _name, storage_type):
+        pve = world.parts["pve"]
+        for vm in (pve.vms[106], pve.vms[107]):
+            ours = next(snapshot for snapshot in vm.snapshots if snapshot.name.startswith("pm-"))
+            vm.snapshots = [ours, ours._replace(name="nightly", snaptime=ours.snaptime + 1, parent=ours.name)]
+        for host in pve.hosts.values():
+            for storage in host.storages.values():
+                storage.type = storage_type
+
+    monkeypatch.setattr(scenarios, "apply", add_snapshots_on)
+    with lab_operator(tmp_path, "portkey-start", write_plan(tmp_path / "plan")) as operator:
+        assert operator.run_command("advance", "task", "vm-snapshots", "-y").code == 0
+        operator.lab.ask("scenario", name="later-snapshots", app="zfspool")
+        changes = operator.lab.ask("ledger", ours=True)
+        result = operator.run_command(*RESTORE)
+        assert (result.code, operator.lab.ask("ledger", ours=True)) == (3, changes), result
+        assert sorted(re.findall(r"qm delsnapshot (\d+) nightly", result.err)) == ["106", "107"]
+        operator.lab.ask("scenario", name="later-snapshots", app="lvmthin")
+        assert operator.run_command(*RESTORE).code == 0

@@ -271,3 +271,46 @@ def test_import_keeps_tls_warnings_enabled() -> None:
     code = "import warnings, portkey_migrate.systems.proxmox, urllib3; warnings.warn('x', urllib3.exceptions.InsecureRequestWarning)"
     result = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True, check=False)
     assert "InsecureRequestWarning" in result.stderr
+
+
+# ---- later snapshots ----
+
+DISK = {"scsi0": "local-lvm:vm-106-disk-0,size=32G", "ide2": "hidden:iso/debian.iso,media=cdrom"}
+
+
+def in_the_way(host, ours=DISK, later=DISK):
+    """Three of the snapshots are of the same second, and Proxmox lists them in any order."""
+    host.pve.vms[106].snapshots = [
+        Snapshot(name, "", time, parent, vmstate=False, config=config)
+        for name, time, parent, config in (("old", 5, "", ours), (KEY, 5, "old", ours), ("last", 9, "next", later), ("next", 5, KEY, later))
+    ]
+    return host.client().snapshots_in_the_way(106, KEY)
+
+
+@pytest.mark.parametrize(
+    ("storage", "refuses"),
+    [
+        *(({"type": type_}, True) for type_ in ("zfspool", "zfs", "lvm", "of-a-plugin")),
+        *(({"type": type_}, False) for type_ in ("lvmthin", "rbd", "dir")),
+        ({"type": "dir", "snapshot-as-volume-chain": 1}, True),
+        ({"type": "nfs", "snapshot-as-volume-chain": 0}, False),
+    ],
+)
+def test_storage_decides_whether_later_snapshots_prevent_a_restore(host, monkeypatch, storage, refuses):
+    monkeypatch.setattr(type(host.pve), "_storage_list", lambda *_: [{"storage": "local-lvm", **storage}])
+    assert in_the_way(host) == (["last", "next"] if refuses else [])
+    assert host.client().snapshots_in_the_way(106, "last") == []
+
+
+def test_storage_that_the_token_cannot_see_counts_as_zfs(host):
+    assert in_the_way(host) == []
+    host.pve.privileges -= {"Datastore.Audit", "Datastore.AllocateSpace"}
+    assert in_the_way(host) == ["last", "next"]
+
+
+@pytest.mark.parametrize("key", ["virtio1", "efidisk0", "tpmstate0"])
+def test_only_a_disk_that_both_snapshots_cover_prevents_a_restore(host, key):
+    both = {**DISK, key: "tank:vm-106-disk-1"}
+    assert in_the_way(host, both, both) == ["last", "next"]
+    assert in_the_way(host, both, {**DISK, "unused0": both[key]}) == []
+    assert in_the_way(host, DISK, both) == []

@@ -19,7 +19,7 @@ from portkey_migrate.core.items import Check, Question, Undo
 from portkey_migrate.core.model import AppInventory, Inventory, Plan
 from portkey_migrate.core.model.tasks import ADOPTED, MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.steps import Step
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.to_undo import RESTORES, REWINDS, in_effect
@@ -139,6 +139,17 @@ def _snapshot_time(context: Context, name: str, vm: int, taken_by: Transition) -
         if snapshot["name"] == taken_by.key and not snapshot.get("snapstate"):
             return int(snapshot["snaptime"])
     _refuse(f"{name} (VM {vm}) has no snapshot in the set {taken_by.key}", "Machines from different sets do not form one cluster")
+
+
+def _refuse_later_snapshots(snapshots: SnapshotSet, context: Context) -> None:
+    """Proxmox itself would refuse only when all VMs are off, and some are restored."""
+    key, proxmox = snapshots.taken_by.key, proxmox_of(context)
+    if deletions := [shell_line(["qm", "delsnapshot", vm, name]) for vm in snapshots.k3s.values() for name in proxmox.snapshots_in_the_way(vm, key)]:
+        why = (
+            "ZFS and volume chains return only to the newest snapshot of a disk. The same is assumed for a storage of an unknown type, or on which "
+            f"the token lacks Datastore.Audit. Delete each on the host of its VM: {'; '.join(deletions)}"
+        )
+        raise Refused(f"later snapshots prevent the restore from {key}", why=why, hint=COMMAND)
 
 
 # ---- what is lost ----
@@ -265,7 +276,9 @@ class FromSnapshots:
     # ---- the VMs ----
 
     def _begin(self) -> None:
-        snapshots = find_snapshot_set(self.subjects, self.subjects.phase_context("all"))
+        context = self.subjects.phase_context("all")
+        snapshots = find_snapshot_set(self.subjects, context)
+        _refuse_later_snapshots(snapshots, context)
         task, rows = self.subjects.find(snapshots.taken_by.subject), self._rows(snapshots)
         for line in losses(self.subjects, snapshots):
             self.say({"event": "note", "text": line})

@@ -167,8 +167,8 @@ def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:
 # ---- shared with method `create` ----
 
 
-def join_talos(node: Node, machine: NodeInventory) -> list[Item]:
-    keep = [step] if any((step := KeepLabelsAndTaints(node.name)).wanted(machine)) else []
+def join_talos(node: Node, machine: NodeInventory | None) -> list[Item]:
+    keep = [step] if machine and any((step := KeepLabelsAndTaints(node.name)).wanted(machine)) else []
     return [Check("talos-is-bootstrapped"), Check("node-has-joined"), *keep, *([EjectIso(node.vm)] if node.vm else [])]
 
 

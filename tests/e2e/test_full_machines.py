@@ -46,7 +46,7 @@ def full_machines(tmp_path, installed, site):
         for name in ("barn", "garage"):
             home.add_agent(machines[name], [hardware.k3s_disk()])
         home.source.kubectl("label", "node/barn", *(f"{key}={value}" for key, value in LABELS.items()))
-        home.source.kubectl("taint", "node/barn", "{key}={value}:{effect}".format(**TAINT))
+        home.source.kubectl("taint", "node", "barn", "{key}={value}:{effect}".format(**TAINT))
         deploy(home, "encoder", share_of_memory=0.55, selector=LABELS, has_data=False)
         home.start_users({URLS[name]: name for name in ("notes", "todo")})
         yield home

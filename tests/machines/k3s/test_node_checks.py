@@ -270,7 +270,7 @@ def test_database_must_keep_a_node(home: Home, selector: dict[str, str], verdict
     context = replace(with_jellyfin(home), node=replace(NODE, accept_waiting=("jellyfin",)))
     home.source.objects["Pod", "media", "media"]["spec"]["nodeSelector"] = selector
     app = replace(
-        INVENTORY, members=(Member("Deployment", "media", "server", 1),), hosts=(), databases=(Database("media", "server", "main", "postgres"),)
+        INVENTORY, members=(Member("Deployment", "server", 1, "media"),), hosts=(), databases=(Database("media", "server", "main", "postgres"),)
     )
     context.migration.expected = lambda _: app
     assert check_by_id("waiting-apps-can-move").run(context).verdict == verdict

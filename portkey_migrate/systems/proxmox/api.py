@@ -29,8 +29,6 @@ _LONGEST_TASK = 600  # seconds to wait for a task of an earlier command
 #: How the types of tasks begin that change a VM. An open console is a task too, `vncproxy` (facts/proxmox#tasks).
 _CHANGING_TASKS = ("qm", "ha", "resize", "vzdump")
 _FORCED_AFTER = 90  # seconds after which the power of a VM is cut, if a step asks for that
-#: The types of storage that can return to any snapshot, unless they keep snapshots as volume chains (facts/proxmox#later-snapshots).
-_RESTORE_ANY_SNAPSHOT = ("lvmthin", "rbd", "btrfs", "dir", "nfs", "cifs")
 
 
 class Proxmox(ProxmoxQuestions):
@@ -66,21 +64,6 @@ class Proxmox(ProxmoxQuestions):
             raise UnknownName(f"Proxmox has no list of {kind} {namespace}")
         vm = self._find(namespace)
         return [{"metadata": {"name": one["name"], "namespace": namespace}, **one} for one in (self._snapshots(vm) if vm else [])], ""
-
-    def snapshots_in_the_way(self, id_: int, name: str) -> Sequence[str]:
-        """The later snapshots for which Proxmox would refuse to restore this one, the newest first. An unknown storage counts as ZFS."""
-        vm = self._find(str(id_)) or {}
-        # Within one second, only the parent shows the order.
-        times = {one["name"]: (int(one.get("snaptime", 0)), one.get("parent") == name) for one in (self._snapshots(vm) if vm else ())}
-        if name not in times:
-            raise Unreachable(f"VM {id_} has no snapshot {name}")
-        later = sorted((other for other in times if times[other] > times[name]), key=times.__getitem__, reverse=True)
-        if not later:
-            return []
-        storages = self.http.get("its storages", "storage")
-        able = {one["storage"] for one in storages if one["type"] in _RESTORE_ANY_SNAPSHOT and str(one.get("snapshot-as-volume-chain")) != "1"}
-        disks = {one: configuration.disks(self._of(vm, "a snapshot", "config", snapshot=one)) for one in (name, *later)}
-        return [other for other in later if any(disk.partition(":")[0] not in able for disk in disks[name] & disks[other])]
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Proxmox has no watch, so this only waits a second. Its tasks take 1 to 60 s."""
@@ -159,10 +142,6 @@ class Proxmox(ProxmoxQuestions):
         return [verb, ["qm", "listsnapshot", vm]]
 
     # ---- requests ----
-
-    def _snapshots(self, vm: Mapping[str, Any]) -> builtins.list[dict[str, Any]]:
-        reply = self._of(vm, "the snapshots", "snapshot")
-        return [{**one, "description": str(one.get("description") or "").strip()} for one in reply if one["name"] != "current"]
 
     def _snapshot_holds(self, vm: Mapping[str, Any], volumes: Collection[str]) -> bool:
         """Whether a snapshot of the VM uses one of these volumes."""

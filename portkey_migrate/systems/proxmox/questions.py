@@ -12,6 +12,8 @@ from portkey_migrate.systems.proxmox import vm_configuration as configuration
 from portkey_migrate.systems.proxmox.http_client import DoesNotExist, HttpClient
 
 _POLL_INTERVAL = 0.5  # seconds
+#: The types of storage that can return to any snapshot, unless they keep snapshots as volume chains (facts/proxmox#later-snapshots).
+_RESTORE_ANY_SNAPSHOT = ("lvmthin", "rbd", "btrfs", "dir", "nfs", "cifs")
 
 
 class ListedVm(TypedDict):
@@ -82,6 +84,21 @@ class ProxmoxQuestions:
             raise Unreachable(f"VM {vm} does not exist")
         reply = self.http.get(f"the features of VM {vm}", "nodes", found["node"], "qemu", str(vm), "feature", feature="snapshot")
         return bool(reply["hasFeature"])
+
+    def snapshots_in_the_way(self, id_: int, name: str) -> Sequence[str]:
+        """The later snapshots for which Proxmox would refuse to restore this one, the newest first. An unknown storage counts as ZFS."""
+        vm = self._find(str(id_)) or {}
+        # Within one second, only the parent shows the order.
+        times = {one["name"]: (int(one.get("snaptime", 0)), one.get("parent") == name) for one in (self._snapshots(vm) if vm else ())}
+        if name not in times:
+            raise Unreachable(f"VM {id_} has no snapshot {name}")
+        later = sorted((other for other in times if times[other] > times[name]), key=times.__getitem__, reverse=True)
+        if not later:
+            return []
+        storages = self.http.get("its storages", "storage")
+        able = {one["storage"] for one in storages if one["type"] in _RESTORE_ANY_SNAPSHOT and str(one.get("snapshot-as-volume-chain")) != "1"}
+        disks = {one: configuration.disks(self._of(vm, "a snapshot", "config", snapshot=one)) for one in (name, *later)}
+        return [other for other in later if any(disk.partition(":")[0] not in able for disk in disks[name] & disks[other])]
 
     def task(self, vm: int | str, name: str = "") -> TaskStatus:
         """The newest task of this process for a VM, or for its snapshot `name`; {} if there is none."""
@@ -160,6 +177,10 @@ class ProxmoxQuestions:
     def _status(self, vm: Mapping[str, Any]) -> dict[str, Any]:
         """Its `status` is `running` or `stopped`. The one in the list of all VMs can be some seconds old."""
         return dict(self._of(vm, "the status", "status", "current"))
+
+    def _snapshots(self, vm: Mapping[str, Any]) -> list[dict[str, Any]]:
+        reply = self._of(vm, "the snapshots", "snapshot")
+        return [{**one, "description": str(one.get("description") or "").strip()} for one in reply if one["name"] != "current"]
 
     def _configuration(self, vm: Mapping[str, Any]) -> dict[str, Any]:
         return dict(self._of(vm, "the configuration", "config"))

@@ -79,7 +79,7 @@ def write_plan(home):
 
 def lose_the_other_replica_during_the_drain(home):
     assert pods_on_barn(home.source, "spread")
-    assert "would not reach Talos: claim spread/archive on Longhorn" in convert_barn(home, other_replica_fails=True, status=None)
+    assert "would not reach Talos: claim spread/archive on Longhorn" in convert_barn(home, other_replica_fails=True, status=3)
     assert "only one healthy replica of spread/archive" in home.question_with("barn leaves K3s")
     assert not is_cordoned(home.source)
 
@@ -87,7 +87,7 @@ def lose_the_other_replica_during_the_drain(home):
 def leave_k3s_once_the_replica_is_healthy(home):
     """This drain finds only the instance manager. The test ends before Talos is installed."""
     start_longhorn(home.source)
-    convert_barn(home, other_replica_fails=False, kill_when=lambda: "Switch barn off" in home.questions[-1], status=-signal.SIGKILL)
+    convert_barn(home, other_replica_fails=False, kill_when=lambda: "Switch barn off" in " ".join(home.questions), status=-signal.SIGKILL)
 
 
 def test_drain_waits_for_longhorn_and_the_replicas_are_read_again(longhorn_home):

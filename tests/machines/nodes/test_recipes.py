@@ -27,7 +27,8 @@ def names(servers: int, state: str) -> list[str]:
 
 def test_one_of_three_servers_is_off_before_its_node_is_deleted() -> None:
     """If it still ran, systemd would start K3s again after the removal."""
-    assert names(3, "removed") == ["k3s-keeps-quorum", "disable-k3s:metal2", "power-off:104", "delete-node:source/metal2", "k3s-member-is-removed"]
+    checks = ["node-disk-has-no-data", "k3s-keeps-quorum"]
+    assert names(3, "removed") == [*checks, "disable-k3s:metal2", "power-off:104", "delete-node:source/metal2", "k3s-member-is-removed"]
 
 
 def test_one_of_two_servers_is_removed_while_both_run() -> None:

@@ -16,6 +16,7 @@ from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
+from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
@@ -165,7 +166,7 @@ def waiting_apps_can_move(context: Context) -> CheckResult:
         inventory = context.migration.expected(f"app/{app}")
         assert isinstance(inventory, AppInventory)  # noqa: S101 (the subject is an app)
         databases = {database.member for database in inventory.databases}
-        for member in (member for member in inventory.members if member.label in databases or member in inventory.replicated):
+        for member in (member for member in inventory.members if member.label in databases or member.kind == POSTGRES_CLUSTER):
             if any(name_of(pod) in bound for pod in context.pods(member.ref("source"))):
                 what = f"{app} could not move after this drain: its database {member.name} has to run on K3s for that, and selects only this node"
                 return block(what, f"let {member.kind} {member.name} run on another node of K3s too", cluster="source")

@@ -56,7 +56,7 @@ def answer_the_questions(home):
     home.write_plan()
     file = home.folder / "phases" / "migration.yaml"
     plan = yaml.safe_load(file.read_text())
-    for holder, key, first_choice in ((plan["nodes"]["barn"], "accept-waiting", ["encoder"]), (plan["node-names"], "hall", "barn")):
+    for holder, key, first_choice in ((plan["nodes"]["barn"], "accept-waiting", ["encoder"]), (plan["node-names"], "hall", "garage")):
         holder[key] = holder[key]["decide"][0]
         assert holder[key] == first_choice
     file.write_text(yaml.safe_dump(plan, sort_keys=False))
@@ -64,28 +64,31 @@ def answer_the_questions(home):
     assert home.json("plan")["durationSeconds"] == 2  # two soaks of one second for three apps
 
 
-def convert_the_machine_with_the_labels(home):
-    for phase in ("ready", "bootstrap-talos", "platform"):
+def move_the_first_app(home):
+    for phase in ("ready", "bootstrap-talos", "platform", "first-app"):
         close_phase(home, phase)
+    assert home.served_by(URLS["notes"]) == "garage"
+    assert home.json("status")["durationSeconds"] == 1
+
+
+def convert_the_machine_with_the_labels(home):
+    close_phase(home, "machines")
     node = home.target.get("/api/v1/nodes/barn")
     assert LABELS.items() <= node["metadata"]["labels"].items()
     assert node["spec"]["taints"] == [TAINT]
     assert home.served_by(URLS["encoder"]) is None
 
 
-def move_the_waiting_app(home):
-    """At first the operator declines the switchover. The rollback ends although K3s cannot run the app."""
+def decline_the_waiting_app(home):
+    """The automatic rollback ends although K3s cannot run the app."""
     home.do("advance")
-    home.migrate("advance", answer=lambda _: "n", status=BLOCKED)
-    close_phase(home, "first-app")
-    assert home.served_by(URLS["encoder"]) == "barn"
-    assert "no node of K3s can run" in home.do("rollback app encoder", status=BLOCKED)
+    assert "app/encoder is prepared" in home.migrate("advance", answer=lambda _: "n", status=BLOCKED)
 
 
 def move_the_other_apps(home):
-    close_phase(home, "machines")
     close_phase(home, "apps")
-    assert [home.served_by(URLS[name]) for name in ("notes", "todo")] == ["garage", "barn"]
+    assert [home.served_by(URLS[name]) for name in ("encoder", "todo")] == ["barn", "garage"]
+    assert "no node of K3s can run" in home.do("rollback app encoder", status=BLOCKED)
 
 
 def end_k3s(home):
@@ -95,7 +98,7 @@ def end_k3s(home):
     assert home.json("plan")["durationSeconds"] == 0
 
 
-STAGES = (answer_the_questions, convert_the_machine_with_the_labels, move_the_waiting_app, move_the_other_apps, end_k3s)
+STAGES = (answer_the_questions, move_the_first_app, convert_the_machine_with_the_labels, decline_the_waiting_app, move_the_other_apps, end_k3s)
 
 
 @pytest.mark.timeout(7200)

@@ -115,7 +115,7 @@ def assert_control_planes(home, *names):
 def move_the_app_without_data(home):
     close_phase(home, "platform")
     home.stack.callback(volsync.VolSync(home.target).stop)
-    close_phase(home, "apps-without-data")
+    home.do("advance app spread --to committed")  # before its turn, because the plan begins with vaultwarden
     wait_for_answers_of(home, "barn", "garage")
 
 
@@ -153,7 +153,8 @@ def move_vaultwarden_there_and_back(home):
 
 
 def end_k3s(home):
-    close_phase(home, "apps-with-data")
+    close_phase(home, "first-app")
+    close_phase(home, "apps")
     close_phase(home, "end-of-k3s")
     assert home.phases_are_closed()
     assert {*members(home, "barn")} == {"barn", "garage"}

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import shutil
 from pathlib import Path
 
 import pytest
@@ -49,3 +51,18 @@ def test_phases_are_completed_and_rolled_back(tmp_path: Path) -> None:
         assert {state for name, state in remaining.items() if name.startswith("app/")} == {"planned"}
         assert {state for name, state in remaining.items() if name.startswith("task/")} == {"todo"}
         assert {state for name, state in remaining.items() if name.startswith("phase/")} == {"pending"}
+
+
+def test_apps_of_one_row_soak_side_by_side_with_three_commands(tmp_path: Path) -> None:
+    home = shutil.copytree(PLAN, tmp_path / "plan", ignore=shutil.ignore_patterns("[0-9]*.yaml"))
+    (home / "phases" / "1-apps.yaml").write_text("goal: Both run on Talos\ndo: [[{app: alpha}, {app: beta}]]\n")
+    (home / "phases" / "apps.yaml").write_text("apps: {alpha: {method: singleton}, beta: {method: singleton}}\n")
+    with lab_operator(tmp_path, "small", home) as operator:
+        assert "at least 2d," in operator.run_command("plan").out
+        for state, days_left in (("prepared", 2), ("protected", 2), ("committed", 0)):
+            assert operator.run_command("advance", "-y", "--confirm", "two-apps").code == 0
+            status = json.loads(operator.run_command("status", "-o", "json").out)
+            assert [app["state"] for app in status["apps"]] == [state, state]
+            assert status["durationSeconds"] == pytest.approx(days_left * DAY, abs=60)
+            assert status["next"][0]["command"] == ("migrate advance" if days_left else "migrate finish")
+            operator.wait(days_left * DAY)

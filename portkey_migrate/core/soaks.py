@@ -7,12 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import TYPE_CHECKING
 
+from portkey_migrate.core.model import Plan
 from portkey_migrate.core.text import MINUTE, duration
-
-if TYPE_CHECKING:
-    from portkey_migrate.core.model import Plan
 
 #: A subject, and the seconds of the soak that it begins here. None: the plan waits here for the end of that soak.
 Event = tuple[str, float | None]
@@ -31,7 +28,7 @@ def timeline(plan: Plan) -> Iterator[Event]:
 
 
 def seconds_left(events: Iterable[Event], states: Mapping[str, tuple[str, str | None]], now: datetime) -> float:
-    """`states`: as `Snapshot.soaks`."""
+    """`states`: as `Snapshot.states`."""
     clock, ends = 0.0, dict[str, float]()
     for subject, soak in events:
         state, until = states.get(subject, ("", None))

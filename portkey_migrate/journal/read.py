@@ -66,7 +66,7 @@ class Snapshot:
     k3s_is_destroyed: bool = False  # the disk of one of its machines was overwritten
     finish: str = ""  # `migrate finish` is "open" or "done"; "": it has not begun
     moves: Sequence[Transition] = ()  # all transitions, the oldest first, if `load` was asked for them
-    soaks: Mapping[str, tuple[str, str | None]] = field(default_factory=dict)  # the state of each subject, and the end of its soak as it is stored
+    states: Mapping[str, tuple[str, str | None]] = field(default_factory=dict)  # the state of each subject, and the end of its soak as it is stored
 
     @property
     def count(self) -> int:
@@ -155,7 +155,7 @@ def _is_shown(move: Transition) -> bool:
     return bool(move.guarantee.get("data", "none") != "none") or move.strategy == ALL_AT_ONCE
 
 
-_SOAKS = "SELECT kind || '/' || name, state, soak_until FROM subjects"
+_STATES = "SELECT kind || '/' || name, state, soak_until FROM subjects"
 _K3S_IS_DESTROYED = """
     SELECT 1 FROM rows JOIN transitions ON transitions.id = rows.transition
     WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%destroys-k3s%' LIMIT 1
@@ -214,7 +214,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             finish=_finish(db),
             past={id_: _past(db, id_) for id_, move in newest.items() if past and _is_shown(move)},
             recorded=recorded,
-            soaks={id_: (state_, until) for id_, state_, until in db.execute(_SOAKS)} if page is None or plan.get("soaks") else {},
+            states={id_: (state_, until) for id_, state_, until in db.execute(_STATES)} if page is None or plan.get("soaks") else {},
             replaced={
                 planned.id: method_text(planned.method, planned.strategy)
                 for planned, subject in zip(listed, effective, strict=True)

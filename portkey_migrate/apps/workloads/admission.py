@@ -45,7 +45,7 @@ def target_admits_the_pods(context: Context) -> CheckResult:
 @check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
-    inventory, unmatched, is_final = inventory_of(context), [], context.has_target
+    inventory, unmatched, is_final, fix = inventory_of(context), [], context.has_target, ""
     for member in starting_members(context):
         copy = context.get(member.ref("target")).object if context.has_target else None
         spec = running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))

@@ -236,7 +236,7 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
         return ok(f"{replicas} of {replicas} Pods ready on {', '.join(where)}" if replicas else "all Pods have ended", **values)
     watch = Ref(change.ref.system, "Pod", change.ref.namespace, "")
     if replicas and change.ref.system == "source" and before_the_drain(context):
-        return warn(WAITS, **values)
+        return warn(WAITS, "", **values)
     if replicas:
         why, command = explain(context, change.ref, pods)
         message = f"{values['ready']} of {replicas} Pods ready, {len(pods)} created{f': {why}' if why else ''}"

@@ -22,7 +22,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
-from portkey_migrate.journal.read import history, load
+from portkey_migrate.journal.read import Snapshot, history, load
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Options, Session, Viewer
@@ -189,26 +189,12 @@ def warn_of_other_migration(error: MigrateError) -> None:
     printing.notice(Lines((f"Warning: {error.what}. {error.why}: {error.hint}",)))
 
 
-def states(state_folder: Path) -> dict[str, str]:
-    """Subject → state, from the journal; empty before the first move."""
+def trusted_snapshot(state_folder: Path) -> Snapshot | None:
+    """The journal with all subjects; None before the first move."""
     from portkey_migrate.journal import seal
 
     seal.refuse_untrusted(state_folder)  # the operator decides by these states
-    snapshot = load(state_folder, page=None)
-    return {subject.id: subject.state for subject in snapshot.subjects} if snapshot is not None else {}
-
-
-def recorded_methods(state_folder: Path) -> dict[str, str]:
-    """Subject → the method of its first move, unless it was rolled back to its first state."""
-    snapshot = load(state_folder, page=None)
-    return dict(snapshot.recorded) if snapshot is not None and not snapshot.untrusted else {}
-
-
-def recorded_strategies(state_folder: Path) -> dict[str, str]:
-    """Subject → the strategy of its first move, for those of `recorded_methods`."""
-    snapshot = load(state_folder, page=None)
-    subjects = snapshot.subjects if snapshot is not None and not snapshot.untrusted else ()
-    return {subject.id: subject.strategy for subject in subjects if snapshot is not None and subject.id in snapshot.recorded}
+    return load(state_folder, page=None)
 
 
 def world_of(state_folder: Path) -> str:

@@ -29,10 +29,9 @@ class InitPage(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         result = self.result
         out: list[Block] = [Line(f"{result.read}."), Line()]
-        out += [Line(one, prefix="! ") for one in result.warnings]
-        if result.not_simulated:
-            out.append(Line(f"`migrate rehearse` cannot simulate {', '.join(result.not_simulated)}.", prefix="! "))
-        out += [Line()] if result.warnings or result.not_simulated else []
+        unsimulated = [f"`migrate rehearse` cannot simulate {', '.join(result.not_simulated)}."] if result.not_simulated else []
+        if warnings := [*result.warnings, *unsimulated]:
+            out += [*(Line(warning, prefix="! ") for warning in warnings), Line()]
         if result.changes is not None:
             return [*out, *self._changes()]
         folders = {path.partition("/")[0]: None for path in result.written}

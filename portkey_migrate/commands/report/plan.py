@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from types import MappingProxyType
+from collections.abc import Iterator
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing import words as drawing_words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
 from portkey_migrate.core import soaks
 from portkey_migrate.core.text import count, duration, shell_line
+from portkey_migrate.journal.read import Snapshot
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.state_machines.phase import PENDING
 
@@ -33,9 +33,20 @@ class PlanItem(NamedTuple):
     parallel: bool  # runs in parallel with the item before it
     runs: str = ""  # the operator's own commands
 
-    @property
-    def symbol(self) -> str:
-        return "✔" if self.reached else "○"
+
+def plan_items(plan: Any, snapshot: Snapshot | None) -> Iterator[PlanItem]:
+    """The method of a subject's first move overrides that in the plan."""
+    states, recorded = (snapshot.states, snapshot.recorded) if snapshot is not None else ({}, {})
+    places = ((phase, n, item) for phase in plan.phases for row in phase.items for n, item in enumerate(row))
+    for phase, n, item in places:
+        kind, name = item.subject.split("/", 1)
+        method = recorded.get(item.subject) or plan.method_of(item.subject)
+        life = lifecycle(kind, method)
+        now, _ = states.get(item.subject, (life.first, None))
+        shown = "" if method == name else method  # the method of a task often only repeats its name
+        own = getattr(plan.entry(item.subject), "commands", None)
+        runs = "; ".join(map(shell_line, own.run)) if own is not None else ""
+        yield PlanItem(phase.name, item.subject, shown, now, item.to, life.reached(now, item.to), n > 0, runs)
 
 
 class PlanOverview(NamedTuple):
@@ -47,23 +58,11 @@ class PlanOverview(NamedTuple):
     seconds_left: float = 0.0  # of the whole plan
 
     @classmethod
-    def of(cls, plan: Any, states: Mapping[str, str], only: str | None = None, recorded: Mapping[str, str] = MappingProxyType({})) -> PlanOverview:
-        """`recorded`: subject → the method of its first move, which overrides the method in the plan."""
-        phases = [phase for phase in plan.phases if only in (None, f"phase/{phase.name}")]
-        items = []
-        for phase in phases:
-            for row in phase.items:
-                for n, item in enumerate(row):
-                    kind, name = item.subject.split("/", 1)
-                    method = recorded.get(item.subject) or plan.method_of(item.subject)
-                    life = lifecycle(kind, method)
-                    now = states.get(item.subject, life.first)
-                    shown = "" if method == name else method  # the method of a task often only repeats its name
-                    own = getattr(plan.entry(item.subject), "commands", None)
-                    runs = "; ".join(shell_line(words) for words in own.run) if own is not None else ""
-                    items.append(PlanItem(phase.name, item.subject, shown, now, item.to, life.reached(now, item.to), n > 0, runs))
-        goals = tuple((phase.name, phase.goal, states.get(phase.id, PENDING)) for phase in phases)
-        return cls(plan.name, goals, tuple(items))
+    def of(cls, plan: Any, snapshot: Snapshot | None, now: datetime, only: str | None = None) -> PlanOverview:
+        states = snapshot.states if snapshot is not None else {}
+        goals = tuple((phase.name, phase.goal, states.get(phase.id, (PENDING,))[0]) for phase in plan.phases if only in (None, phase.id))
+        items = tuple(item for item in plan_items(plan, snapshot) if only in (None, f"phase/{item.phase}"))
+        return cls(plan.name, goals, items, soaks.seconds_left(soaks.timeline(plan), states, now))
 
     @property
     def left(self) -> list[str]:
@@ -102,23 +101,19 @@ class PlanOverview(NamedTuple):
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        heads = {name: f"{name} ({state}){f': {goal}' if goal else ''}" for name, goal, state in self.goals}
         rows: list[tuple[str, ...] | Rule] = []
-        last = None
-        for item in self.items:
-            if item.phase != last:
-                rows.append(Rule(heads.get(item.phase, item.phase)))
-            last = item.phase
-            row = (item.symbol, item.subject, item.method, item.state, item.to)
-            rows.append((*row, _note(item)) if wide else row)
+        for name, goal, state in self.goals:
+            rows.append(Rule(f"{name} ({state}){f': {goal}' if goal else ''}"))
+            items = (item for item in self.items if item.phase == name)
+            rows += [("✔" if item.reached else "○", item.subject, item.method, item.state, item.to, *[_note(item)] * wide) for item in items]
         out: list[Block] = [
             Line(f"Plan {self.plan}: {count(len(self.goals), 'phase')}, {count(len(self.items), 'item')}, {len(self.left)} left"),
             *map(Line, soaks.sentences(self.seconds_left)),
             Line(),
             Table((*_PHASE_COLUMNS, _NOTE) if wide else _PHASE_COLUMNS, tuple(rows)),
         ]
-        following = next((item.subject for item in self.items if not item.reached), "")
-        more = [Command(f"migrate plan {drawing_words.arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
+        following = next(iter(self.left), "")
+        more = [Command(f"migrate plan {words.arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
         command = Command("migrate advance", "continues the next phase") if following else Command("migrate status", "names the next command")
         return [*out, Line(), command, *more]
 
@@ -129,6 +124,7 @@ def _note(item: PlanItem) -> str:
 
 # ---- the steps of one subject ----
 
+_SIGNS = {"+": "to add", "~": "to change", "-": "to remove", "?": "to check or confirm"}
 _WORDS = {"moves": "How", "back": "Rollback", "products": "Products"}
 _STEP_COLUMNS = (
     Column("#"),
@@ -164,32 +160,13 @@ class PlanPreview(NamedTuple):
             "planHash": view.plan_hash,
             "outageBudgetSeconds": view.outage,
             "words": dict(view.words),
-            "steps": [
-                {
-                    "n": row.n,
-                    "transition": row.transition,
-                    "step": row.name,
-                    "sign": row.sign,
-                    "object": row.object,
-                    "change": row.change,
-                    "undo": row.undo,
-                    "down": row.down,
-                    "switchover": row.switchover,
-                }
-                for row in view.lines
-            ],
+            "steps": [{"step" if key == "name" else key: value for key, value in vars(row).items()} for row in view.lines],
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
         view = self.view
-        title = [f"Plan for {view.subject}"]
-        if view.method:
-            title.append(f"method {view.method}")
-        if view.state:
-            title.append(f"from {view.state}")
-        out: list[Block] = [Line(", ".join(title))]
-        if words.world(self.world):
-            out.append(Line(words.world(self.world)))
+        title = ", ".join(filter(None, (f"Plan for {view.subject}", view.method and f"method {view.method}", view.state and f"from {view.state}")))
+        out = [Line(text) for text in (title, words.world(self.world)) if text]
         if not view.lines:
             return [*out, Line("Nothing to do.")]
         return [*out, Line(), Table(_STEP_COLUMNS, tuple(self._rows())), Line(), *self._summary()]
@@ -210,11 +187,7 @@ class PlanPreview(NamedTuple):
     def _summary(self) -> list[Block]:
         view = self.view
         signs = [row.sign for row in view.lines]
-        counts = [
-            f"{signs.count(sign)} {word}"
-            for sign, word in (("+", "to add"), ("~", "to change"), ("-", "to remove"), ("?", "to check or confirm"))
-            if signs.count(sign)
-        ]
+        counts = [f"{signs.count(sign)} {word}" for sign, word in _SIGNS.items() if sign in signs]
         down = f" The app is down during some steps (limit {duration(view.outage)})." if view.outage else " No downtime expected."
         typed = words.arguments(view.subject)
         return [

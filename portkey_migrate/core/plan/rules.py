@@ -118,15 +118,13 @@ def _the_last_k3s_server_goes_last(plan: Plan) -> Iterator[Found]:
     if plan.all_at_once is not None:
         return
     left = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None and not node.agent}
-    last = ""
-    for phase in plan.phases:
-        for row in phase.items:
-            for item in row:
-                if item.subject in left:
-                    left.discard(item.subject)
-                    last = "" if left else item.subject
-                elif last and item.subject.startswith("app/"):
-                    yield item.where, phase.name, f"{item.subject} moves after the last K3s server, {last}, was removed; move it earlier"
+    last, items = "", ((phase, item) for phase in plan.phases for row in phase.items for item in row)
+    for phase, item in items:
+        if item.subject in left:
+            left.discard(item.subject)
+            last = "" if left else item.subject
+        elif last and item.subject.startswith("app/"):
+            yield item.where, phase.name, f"{item.subject} moves after the last K3s server, {last}, was removed; move it earlier"
 
 
 def _every_app_has_its_turn(plan: Plan) -> Iterator[Found]:

@@ -17,7 +17,7 @@ from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
 
 @dataclass(frozen=True)
 class Line:
-    """One row of the plan screen."""
+    """One row of the plan screen. Its fields are also keys of the JSON output."""
 
     n: int
     transition: str
@@ -98,23 +98,16 @@ def _step(step: Step, context: Any) -> _StepPreview:
     sign = {"create": "+", "patch": "~", "delete": "-"}[change.call]
     if observed.object is None and "create" not in step.verbs:
         return _StepPreview("~", str(ref), _changed_fields(None, desired), "restores the recorded values")
-    return _StepPreview(
-        sign,
-        str(ref),
-        _changed_fields(before, desired) if sign == "~" else "",
-        {"+": "remove", "~": _changed_fields(desired, before), "-": "create again"}[sign],
-    )
+    if sign == "~":
+        return _StepPreview(sign, str(ref), _changed_fields(before, desired), _changed_fields(desired, before))
+    return _StepPreview(sign, str(ref), "", "remove" if sign == "+" else "create again")
 
 
 def _changed_fields(before: Any, after: Any) -> str:
     """The fields that differ, for example `replicas 1 -> 0`."""
-    if after is None:
-        return "as found"
     parts = []
     for path, value in after.items():
-        was = (before or {}).get(path)
-        if was != value and not isinstance(value, (list, dict)) and not isinstance(was, (list, dict)):
-            parts.append(f"{split_path(path)[-1]} {was if was is not None else '-'} -> {value if value is not None else '-'}")
-        elif was != value:
-            parts.append(split_path(path)[-1])
+        if (was := (before or {}).get(path)) != value:
+            values = " -> ".join("-" if side is None else str(side) for side in (was, value))
+            parts.append(split_path(path)[-1] + ("" if isinstance(value, (list, dict)) or isinstance(was, (list, dict)) else f" {values}"))
     return ", ".join(parts[:3])

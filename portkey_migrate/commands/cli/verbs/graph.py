@@ -41,12 +41,12 @@ def _diagram_of_kind(kind: str) -> StateDiagram:
 def _diagram_of_subject(shared: run_command.SharedOptions, subject: str) -> StateDiagram:
     from portkey_migrate.commands.cli import task_checks
 
-    plan, states = shared.plan(), run_command.states(shared.state_folder)
+    plan, snapshot = shared.plan(), run_command.trusted_snapshot(shared.state_folder)
     kind, name = subject.split("/", 1)
-    method = run_command.recorded_methods(shared.state_folder).get(subject) or plan.method_of(subject)
-    strategy = run_command.recorded_strategies(shared.state_folder).get(subject) or plan.strategy_of(subject)
-    life = _lifecycle_of(kind, method, strategy, name)
-    current = states.get(subject, life.first)
+    known = next((known for known in snapshot.subjects if known.id == subject), None) if snapshot else None
+    begun = known if snapshot and subject in snapshot.recorded else None
+    life = _lifecycle_of(kind, begun.method if begun else plan.method_of(subject), begun.strategy if begun else plan.strategy_of(subject), name)
+    current = known.state if known else life.first
     return StateDiagram(subject, current, life.states, state_diagram(kind, life, current, task_checks.of_task(plan.entry(subject))))
 
 

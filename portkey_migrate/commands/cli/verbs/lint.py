@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
@@ -9,6 +11,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.plan_faults import Faults
 from portkey_migrate.core.model import Plan, aliases, products
 from portkey_migrate.core.model.tasks import method_text
+from portkey_migrate.journal.read import load
 
 ONLY_WARNINGS = 4
 
@@ -29,13 +32,10 @@ def command(strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FB
     return ONLY_WARNINGS if strict and warnings else 0
 
 
-def _changed_methods(plan: Plan, shared: run_command.SharedOptions) -> list[str]:
+def _changed_methods(plan: Plan, shared: run_command.SharedOptions) -> Iterator[str]:
     """A warning for each entry whose method was changed after its first move. The subject keeps the recorded method until it is rolled back."""
-    entries = {**{f"app/{name}": app.where for name, app in plan.apps.items()}, **{f"task/{name}": task.where for name, task in plan.tasks.items()}}
-    strategies = run_command.recorded_strategies(shared.state_folder)
-    planned = {id_: method_text(plan.method_of(id_), plan.strategy_of(id_)) for id_ in entries}
-    return [
-        f"{entries[id_]}: method-is-the-recorded-one: {words.changed_method(id_, planned[id_], recorded)}"
-        for id_, method in run_command.recorded_methods(shared.state_folder).items()
-        if id_ in entries and planned[id_] != (recorded := method_text(method, strategies[id_]))
-    ]
+    snapshot = load(shared.state_folder, page=None)
+    for subject in (subject for subject in snapshot.subjects if subject.id in snapshot.recorded) if snapshot and not snapshot.untrusted else ():
+        planned, recorded = method_text(plan.method_of(subject.id), plan.strategy_of(subject.id)), method_text(subject.method, subject.strategy)
+        if subject.kind != "node" and (entry := plan.entry(subject.id)) and planned != recorded:
+            yield f"{entry.where}: method-is-the-recorded-one: {words.changed_method(subject.id, planned, recorded)}"

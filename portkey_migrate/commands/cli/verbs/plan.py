@@ -7,8 +7,6 @@ import click
 from portkey_migrate.commands.cli import options, printing, run_command, subjects
 from portkey_migrate.commands.cli.journal_status import now_of
 from portkey_migrate.commands.report.plan import PlanOverview, PlanPreview
-from portkey_migrate.core import soaks
-from portkey_migrate.journal.read import load
 
 SOMETHING_TO_DO = 2
 
@@ -31,9 +29,8 @@ def command(subject: tuple[str, ...], detailed_exitcode: bool, shared: run_comma
 def show(shared: run_command.SharedOptions, wanted: str | None, *, detailed: bool = False) -> int:
     """The plan of one subject needs the clusters; the list of phases needs only the files and the journal."""
     if wanted is None or wanted.startswith("phase/"):
-        plan, states, snapshot = shared.plan(), run_command.states(shared.state_folder), load(shared.state_folder, page=None)
-        left = soaks.seconds_left(soaks.timeline(plan), snapshot.soaks if snapshot else {}, now_of(snapshot))
-        page = PlanOverview.of(plan, states, wanted, snapshot.recorded if snapshot else {})._replace(seconds_left=left)
+        snapshot = run_command.trusted_snapshot(shared.state_folder)
+        page = PlanOverview.of(shared.plan(), snapshot, now_of(snapshot), wanted)
         run_command.warn_unverified(shared.state_folder)
         printing.result(page, shared.output)
         return SOMETHING_TO_DO if detailed and page.left else 0

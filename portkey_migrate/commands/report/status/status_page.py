@@ -41,7 +41,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     `guard`: what `migrate guard` has found.
     """
     moving = {move.transition.subject: OpenTransition(move.transition, move.rows) for move in snapshot.open}
-    known = {one.id: _MovesOfSubject(moving.get(one.id), _last(snapshot, one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
+    last = {subject: move.transition for subject, move in snapshot.last.items()}
+    known = {one.id: _MovesOfSubject(moving.get(one.id), last.get(one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
     ends = serving.rollback_ends(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, ends.get(subject.id)) for subject in snapshot.subjects]
     serving_: dict[str, dict[str, int]] = {}
@@ -82,7 +83,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         subjects=snapshot.count,
         tz=tz,
         untrusted=snapshot.untrusted,
-        seconds_left=soaks.seconds_left(snapshot.plan["soaks"], snapshot.soaks, now) if snapshot.plan.get("soaks") and not snapshot.finish else None,
+        seconds_left=soaks.seconds_left(snapshot.plan["soaks"], snapshot.states, now) if snapshot.plan.get("soaks") and not snapshot.finish else None,
     )
     restore = ("migrate state restore", "a restore is unfinished, so this can be outdated")
     return report._replace(next=[restore]) if snapshot.is_restoring and not snapshot.untrusted else report
@@ -107,11 +108,6 @@ def newest(snapshot: Any) -> datetime | None:
     times += [subject.since for subject in snapshot.subjects] + [record.at for several in snapshot.refused.values() for record in several]
     times += [past.check_records[-1].at for past in snapshot.past.values() if past.check_records]
     return max((time for time in times if time is not None), default=None)
-
-
-def _last(snapshot: Any, subject: str) -> Any:
-    move = snapshot.last.get(subject)
-    return move.transition if move is not None else None
 
 
 class _MovesOfSubject(NamedTuple):
@@ -141,7 +137,7 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         word=_WORDS[symbol],
         serves=serves,
         confirmed=not serving.switch_unconfirmed(moving),
-        down=_down(seconds, subject.outage, now_down=since is not None),
+        down=f"{'' if since else 'was '}{words.outage(seconds, subject.outage)}" if seconds or since else "",
         back=serving.rollback_note(snapshot, subject, serves, moving, end) if is_app else "",
         note=_refused(refused_by, now, tz) if refused_by else _note(subject, moving, last, now, tz),
         method=subject.method,
@@ -174,12 +170,6 @@ def _symbol(snapshot: Any, subject: Any, moving: OpenTransition | None, last: An
     if snapshot.means(subject, "first"):
         return "○"
     return "‖" if subject.gate else "◐"
-
-
-def _down(seconds: float, budget: float, *, now_down: bool) -> str:
-    if not seconds and not now_down:
-        return ""
-    return f"{'' if now_down else 'was '}{words.outage(seconds, budget)}"
 
 
 def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime, tz: tzinfo | None) -> str:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
-from portkey_migrate.commands.report.plan import PlanOverview
+from portkey_migrate.commands.report.plan import plan_items
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
 from portkey_migrate.commands.report.team import user_notices
@@ -314,14 +314,9 @@ def _phases(report: Report, plan: Plan | None, snapshot: Snapshot | None) -> lis
     recorded = {phase["name"]: phase["goal"] for phase in (snapshot.plan.get("phases", ()) if snapshot is not None else ())}
     if plan is None:
         return [PhaseProgress(phase, recorded.get(_name(phase), ""), 0, 0) for phase in report.phases]
-    states = {record.id: record.state for record in snapshot.subjects} if snapshot is not None else {}
-    overview = PlanOverview.of(plan, states, recorded=snapshot.recorded if snapshot is not None else {})
-    goals = {name: goal for name, goal, _ in overview.goals}
-    out = []
-    for phase in report.phases:
-        items = [item for item in overview.items if item.phase == _name(phase)]
-        out.append(PhaseProgress(phase, goals.get(_name(phase), ""), sum(item.reached for item in items), len(items)))
-    return out
+    goals, items = {phase.name: phase.goal for phase in plan.phases}, [*plan_items(plan, snapshot)]
+    reached = ((phase, [item.reached for item in items if item.phase == _name(phase)]) for phase in report.phases)
+    return [PhaseProgress(phase, goals.get(_name(phase), ""), sum(of_items), len(of_items)) for phase, of_items in reached]
 
 
 def _rollback(report: Report, last: SubjectStatus | None, plan: Plan | None, *, has_ended: bool) -> list[str]:

@@ -7,7 +7,7 @@ place inside a transition. Each check names a case in which it must fail: a scen
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from portkey_migrate.core.cluster.context import Context
@@ -21,22 +21,27 @@ SAME_VOLUME = ("same-volume", "same-files")
 WITH_DATA = (*SAME_VOLUME, "copied")
 
 
+@dataclass(frozen=True, kw_only=True)
+class _Options:
+    blocks: bool = True  # False: a warning
+    for_tasks: bool = False  # a task of the plan runs it
+    data: tuple[str, ...] = ()  # runs only for methods with one of these guarantees; () = all
+    product: str = ""  # runs only if one of the clusters that it reads has this product, or a variant of it; "" = always
+    scenario: str = ""  # the scenario of the lab in which it must fail (`rehearse --scenario`); "": it has a `real_case` instead
+    real_case: str = ""  # the test in tests/e2e in which it must fail on real programs, as `FILE::TEST`; "": none
+    #: When the scenario begins: "before" `prepared`, "between" `prepared` and the downtime, or "moving" (has an effect only then).
+    when: str = "before"
+    reads: tuple[str, ...] = ("source", "target")  # systems it reads: "source", "target", "proxmox" …
+    timeout: float = 60.0  # seconds for which a recipe repeats it while the result is not-yet
+    sources: str = ""  # facts that it relies on, each as `facts/PAGE#heading`
+    needs_target: bool = True  # False: without the target, it checks only the source
+    confirms: str = ""  # the effect that it confirms if it passes (`core/model/effects.py`); "": none
+
+
 @dataclass(frozen=True)
-class CheckDefinition:
+class CheckDefinition(_Options):
     id: str
     run: CheckFunction
-    blocks: bool  # False: a warning
-    for_tasks: bool  # a task of the plan runs it
-    data: tuple[str, ...]  # runs only for methods with one of these guarantees; () = all
-    product: str  # runs only if one of the clusters that it reads has this product, or a variant of it; "" = always
-    scenario: str  # the scenario of the lab in which it must fail (`rehearse --scenario`); "": it has a `real_case` instead
-    real_case: str  # the test in tests/e2e in which it must fail on real programs, as `FILE::TEST`; "": none
-    when: str  # when the scenario begins: "before" `prepared`, "between" `prepared` and the downtime, or "moving" (has an effect only then)
-    reads: tuple[str, ...]  # systems it reads: "source", "target", "proxmox" …
-    timeout: float  # seconds for which a recipe repeats it while the result is not-yet
-    sources: str  # facts that it relies on, each as `facts/PAGE#heading`
-    needs_target: bool  # False: without the target, it checks only the source
-    confirms: str  # the effect that it confirms if it passes (`core/model/effects.py`); "": none
 
     def __call__(self, context: Context) -> CheckResult:
         return self.run(context)
@@ -47,27 +52,8 @@ class CheckDefinition:
         return (self.run.__doc__ or "").strip().splitlines()[0]
 
 
-def check(
-    *,
-    for_tasks: bool = False,
-    data: Iterable[str] = (),
-    product: str = "",
-    blocks: bool = True,
-    scenario: str = "",
-    real_case: str = "",
-    when: str = "before",
-    reads: Iterable[str] = ("source", "target"),
-    timeout: float = 60.0,
-    sources: str = "",
-    needs_target: bool = True,
-    confirms: str = "",
-) -> Callable[[CheckFunction], CheckDefinition]:
+class check(_Options):  # noqa: N801 (a decorator, like `property`)
     """Makes a function a check, with its name as the id."""
 
-    def define(function: CheckFunction) -> CheckDefinition:
-        id_ = function.__name__.replace("_", "-")
-        return CheckDefinition(
-            id_, function, blocks, for_tasks, tuple(data), product, scenario, real_case, when, tuple(reads), timeout, sources, needs_target, confirms
-        )
-
-    return define
+    def __call__(self, function: CheckFunction) -> CheckDefinition:
+        return CheckDefinition(function.__name__.replace("_", "-"), function, **vars(self))

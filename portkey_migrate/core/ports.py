@@ -174,7 +174,7 @@ class Authorization(TypedDict):
 
 
 class System(Protocol):
-    """A system with an API, for example a cluster, Ceph or Proxmox. One without lists or manual commands can inherit these methods."""
+    """A system with an API, for example a cluster, Ceph or Proxmox. One without lists, watches or manual commands can inherit these methods."""
 
     def read(self, ref: Ref) -> Observation:
         """Reads one object. Raises `Unreachable` if the system does not answer."""
@@ -186,7 +186,7 @@ class System(Protocol):
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Waits until an object of that kind changes after version `since`, until the watch ends, or for `timeout` seconds."""
-        ...
+        return  # a system without a watch is polled by the caller
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         """Sends one change, which fails if the object was changed since `observed`. Returns the uid of a created object, or "".

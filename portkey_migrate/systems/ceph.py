@@ -53,9 +53,6 @@ class Ceph(System):
                 return Observation({"name": snapshot}, str(one["id"]), str(one["id"]))
         return Observation(None)
 
-    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        """Ceph has no watch: the caller polls."""
-
     def send(self, change: Change, observed: Observation, token: str) -> str:
         argv = self._argv(change)
         ran = self._run(argv, _TIMEOUT)

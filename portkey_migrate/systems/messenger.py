@@ -42,7 +42,8 @@ class Messenger:
         )  # fmt: skip
         assert self._process.stdin is not None  # noqa: S101 - a pipe, see above
         assert self._process.stdout is not None  # noqa: S101 - as above
-        self._in, self._out = self._process.stdin.fileno(), self._process.stdout.fileno()
+        self._stdin, self._stdout = self._process.stdin, self._process.stdout
+        self._in, self._out = self._stdin.fileno(), self._stdout.fileno()
         os.set_blocking(self._in, False)
         os.set_blocking(self._out, False)
         self._lock = threading.Lock()  # apps of a phase can move in parallel
@@ -85,14 +86,11 @@ class Messenger:
         """Waits until everything is sent, for a limited time, and ends the process. Returns what has failed since the last call of `failed`."""
         ends = time.monotonic() + TIMEOUT + _STARTUP
         out: list[Unsent] = []
-        stdin, stdout = self._process.stdin, self._process.stdout
-        assert stdin is not None  # noqa: S101 - a pipe
-        assert stdout is not None  # noqa: S101 - as above
         try:
             while self._written and (left := ends - time.monotonic()) > 0:
                 select.select([], [self._in], [], left)
                 self._put(None)
-            stdin.close()
+            self._stdin.close()
             while self._open and (left := ends - time.monotonic()) > 0 and select.select([self._out], [], [], left)[0]:
                 before = len(self._open)
                 out += self.failed()
@@ -102,7 +100,7 @@ class Messenger:
             with suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
-            stdout.close()
+            self._stdout.close()
         return out + [Unsent(number, self._destinations[number], f"no answer within {TIMEOUT:.0f} seconds") for number in sorted(self._open)]
 
     def _put(self, job: Mapping[str, Any] | None) -> None:

@@ -90,9 +90,6 @@ class Registry(System):
     def read(self, ref: Ref) -> Observation:
         raise UnknownName(f"a registry has no {ref.kind}")
 
-    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        raise UnknownName(f"a registry has no list of {kind}")
-
     def send(self, change: Change, observed: Observation, token: str) -> str:
         raise UnknownName("`migrate` changes nothing in a registry")
 

@@ -91,9 +91,6 @@ class Commands(System):
         with self._lock(ref.name):
             return Observation(None)
 
-    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        """Nothing reports a change: the caller polls."""
-
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return [self._filled(words) for words in change.sent_only.get("run", ())]
 

@@ -48,7 +48,7 @@ _ADMITS_CLIENTS = (
 )
 
 
-class PostgresClusters(HelperPods):
+class PostgresClusters(HelperPods, System):
     """The clusters of CloudNativePG on both sides."""
 
     def __init__(self, systems: Mapping[str, System], clock: Clock, run: RunCommand, kubectl: Callable[[str], Sequence[str]]) -> None:
@@ -208,9 +208,6 @@ class PostgresClusters(HelperPods):
             why = visible(next(iter(result.stderr.splitlines()), "no message"))[:200]
             raise Unreachable(f"PostgreSQL in {pod.name} on the {pod.system} does not answer", why=why, answered=True)
         return result.stdout
-
-    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
-        return []
 
 
 def _promotion(cluster: Object, *, admits_clients: bool) -> Fields:

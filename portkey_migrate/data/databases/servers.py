@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_pod
 from portkey_migrate.core.errors import Blocked, Conflict, SendRefused, Unreachable
 from portkey_migrate.core.model import App, Change, Database, Observation, Ref, value_at
-from portkey_migrate.core.ports import RunAttended
+from portkey_migrate.core.ports import RunAttended, System
 from portkey_migrate.core.text import shell_line, visible
 from portkey_migrate.data.databases.database_scripts import END_MARKS, Action, command
 from portkey_migrate.systems.local.credential_files import require_private
@@ -56,7 +56,7 @@ def pod_of(context: Context, side: str, member: str) -> dict[str, str]:
     return {"side": side, "namespace": workload.namespace, "pod": pods[0]}
 
 
-class Databases:
+class Databases(System):
     """The databases of both clusters, and the dumps in the folder `database-dumps` of the plan."""
 
     def __init__(self, run: RunAttended, kubectl: Callable[[str], Sequence[str]], folder: Path | None, pods: HelperPods) -> None:
@@ -67,12 +67,6 @@ class Databases:
         """A complete dump, or the empty file that says that it was restored. A dump that was interrupted has another name."""
         file = self._path() / ref.name
         return Observation({"complete": True, "bytes": file.stat().st_size}, "1") if file.is_file() else Observation(None)
-
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        return (), ""
-
-    def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        """Dumps change only through `send`."""
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         if observed.object is not None:

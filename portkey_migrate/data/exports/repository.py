@@ -112,7 +112,7 @@ class BackupSize(TypedDict):
     seconds: float
 
 
-class Exports(HelperPods):
+class Exports(HelperPods, System):
     def __init__(
         self,
         systems: Mapping[str, System],
@@ -175,10 +175,6 @@ class Exports(HelperPods):
         """The version of restic on this machine; "" if there is none."""
         found = re.match(r"restic (\S+)", self._run([*self._restic, "version"], _SECONDS).stdout)
         return found[1] if found else ""
-
-    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
-        """No rollback needs an export."""
-        return []
 
     def _first_error(self, job: Job) -> str:
         reason = why_it_failed(self.systems[job.side].read(job.pod).object)

@@ -68,16 +68,7 @@ class ExportedKube(Kube):
             kinds = _kinds_by_path(self._saved)
         return ServedKinds({kind.name: kind for kind in kinds})
 
-    def read_request(
-        self,
-        method: str,
-        path: str,
-        what: str,
-        *,
-        query: Mapping[str, str] | None = None,
-        body: Mapping[str, Any] | None = None,
-        accept: str = "application/json",
-    ) -> ApiReply:
+    def read_request(self, method: str, path: str, what: str, *, query: Mapping[str, str] | None = None, **_: Any) -> ApiReply:
         if method != "GET":
             self._refuse(what)
         if path == "/version":

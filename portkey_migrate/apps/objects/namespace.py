@@ -85,23 +85,26 @@ def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
     return {f"metadata.labels.{escape_key(key)}": value for key, value in labels.items() if key in keys}
 
 
-class CloseNamespace(Step):
-    """Blocks new objects of every kind in the namespace, while a rollback checks that it is empty and deletes it.
-
-    A ResourceQuota then allows 0 objects of each kind. Its usage also shows objects that our role may not list.
-    """
-
-    kind = "close-namespace"
-    name_format = "close-namespace:target/{namespace}"
+class _OfClosingQuota(Step):
+    name_format = "{kind}:target/{namespace}"
     undoes_nothing = True
-    verbs = ("get", "create", "patch")
     namespace: str
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "ResourceQuota", self.namespace, FENCE)
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return f"namespace:target/{self.namespace}" in recorded_changes
+        return MakeNamespace(self.namespace).name in recorded_changes
+
+
+class CloseNamespace(_OfClosingQuota):
+    """Blocks new objects of every kind in the namespace, while a rollback checks that it is empty and deletes it.
+
+    A ResourceQuota then allows 0 objects of each kind. Its usage also shows objects that our role may not list.
+    """
+
+    kind = "close-namespace"
+    verbs = ("get", "create", "patch")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         namespace = Ref("target", "Namespace", "", self.namespace)
@@ -134,20 +137,11 @@ class CloseNamespace(Step):
         return ok(f"new objects are blocked ({len(change.after or {})} kinds)")
 
 
-class ReopenNamespace(Step):
+class ReopenNamespace(_OfClosingQuota):
     """Deletes the quota that `CloseNamespace` created, if the namespace stays."""
 
     kind = "reopen-namespace"
-    name_format = "reopen-namespace:target/{namespace}"
-    undoes_nothing = True
     verbs = ("get", "delete")
-    namespace: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", "ResourceQuota", self.namespace, FENCE)
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return CloseNamespace(self.namespace).rolls_back(recorded_changes)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None or value_at(observed.object, MADE_BY_FIELD) == context.key else {}

@@ -51,10 +51,8 @@ class StopRelay(OfRelay):
     """Ends the Pods of a relay on standby, because a node has room for only about a hundred Pods. Its undo starts them again."""
 
     kind = "stop-relay"
+    object_kind = "ReplicaSet"
     stays_if_changed = True
-
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("ReplicaSet")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {REPLICAS: 0}

@@ -29,8 +29,12 @@ class OfRelay(Step):
     """A step for one relay on one side."""
 
     name_format = "{kind}:{side}/{relay.namespace}/{relay.name}"
+    object_kind: ClassVar[str] = "Service"
     side: Side
     relay: Relay
+
+    def ref(self, context: Context) -> Ref:
+        return self.object_ref(self.object_kind)
 
     def object_ref(self, kind: str) -> Ref:
         return Ref(self.side, kind, self.relay.namespace, (to_name if kind == "Service" else relay_name)(self.relay.name))
@@ -53,9 +57,6 @@ class MakeToService(OfRelay, MakeOnce):
 
     kind = "to-service"
 
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("Service")
-
     def sent_only(self, context: Context) -> Fields:
         return objects.to_service(self.relay, is_open=self.side == "source")
 
@@ -64,9 +65,7 @@ class MakeRelaySecret(OfRelay, MakeOnce):
     """Creates the certificate and the configuration of a relay."""
 
     kind = "relay-secret"
-
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("Secret")
+    object_kind = "Secret"
 
     def sent_only(self, context: Context) -> Fields:
         far_side = OTHER_SIDE[self.side]
@@ -90,9 +89,7 @@ class MakeRelay(OfRelay, MakeOnce):
     """Starts the Pods of a relay, active on Talos and on standby on K3s. The check `relays-are-ready` waits for them."""
 
     kind = "relay"
-
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("ReplicaSet")
+    object_kind = "ReplicaSet"
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         kinds = ((self.side, "Pod"), ("source", "ResourceQuota"), ("source", "LimitRange"))
@@ -133,14 +130,11 @@ class MakeRelay(OfRelay, MakeOnce):
 
 class _Switch(OfRelay):
     stays_if_changed = True  # only a deleted object stays, see `undoes_any_value`
+    undoes_any_value = True
     #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
     settle: float = 0.0
     effect: str = ""
     undo_effect: str = ""
-
-    @property
-    def undoes_any_value(self) -> bool:
-        return True
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         observed = context.get(ref)
@@ -158,9 +152,6 @@ class OpenTo(_Switch):
     @property
     def switchover(self) -> bool:
         return self.side == "target"
-
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("Service")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {CLOSED_FIELD: self.closed}
@@ -185,12 +176,10 @@ class ActivateRelay(_Switch):
     """Gives the running Pods of a relay the labels of its workload. All Services of the workload lead to the other cluster from then on."""
 
     kind = "activate-relay"
+    object_kind = KIND
     repeats = True
     ends_waiting = True
     states: ClassVar[tuple[str, str]] = (STANDBY, ACTIVE)
-
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref(KIND)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         pods, replica_set = Ref(self.side, "Pod", self.relay.namespace, ""), self.object_ref("ReplicaSet")
@@ -235,9 +224,6 @@ class Settle(OfRelay):
     seconds: float
     before: str
 
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("Service")
-
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return _has_switched(self.side, recorded_changes)
 
@@ -253,9 +239,6 @@ class LeadBack(OfRelay):
 
     kind = "lead-back"
     stays_if_changed = True
-
-    def ref(self, context: Context) -> Ref:
-        return self.object_ref("Service")
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return ActivateRelay("source", self.relay).name in recorded_changes

@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any
 
 from portkey_migrate.apps.network.network_policies import digest_of_rules
+from portkey_migrate.apps.objects.copying import StepOnTalos
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
 from portkey_migrate.core.cluster.context import Context
@@ -98,7 +99,7 @@ class StandIn(Step):
         return () if self.undoes_nothing else _deletion(change, context)
 
 
-class StandInCopy(Step):
+class StandInCopy(StepOnTalos):
     """Creates a Service or a NetworkPolicy of a planned app on Talos. The Service gets no port or address that the network could reach."""
 
     kind = "stand-in-copy"
@@ -106,16 +107,10 @@ class StandInCopy(Step):
     shared = True
     stays_if_changed = True
     verbs = _VERBS
-    object_kind: str
-    namespace: str
-    object: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.namespace, self.object)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:
-            return None if self._original(context) is None else {MADE_BY_FIELD: context.key, STAND_IN_FIELD: "true"}
+            return None if not context.exists(self._original) else {MADE_BY_FIELD: context.key, STAND_IN_FIELD: "true"}
         # An earlier release has created the Service without a selector, for a caller that it has moved.
         lacks_selector = self.object_kind == "Service" and value_at(observed.object, MADE_BY_FIELD) and not value_at(observed.object, "spec.selector")
         selector = {path: value for path, value in self.sent_only(context).items() if path.startswith("spec.selector.")} if lacks_selector else {}
@@ -123,7 +118,7 @@ class StandInCopy(Step):
 
     def sent_only(self, context: Context) -> Fields:
         """Without annotations, which can ask other programs for a DNS record or a tunnel."""
-        original = self._original(context)
+        original = context.get(self._original).object
         if original is None:
             return {}
         if self.object_kind == "Service":
@@ -133,9 +128,6 @@ class StandInCopy(Step):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return _deletion(change, context) if change.before is None else (change.inverse,)
-
-    def _original(self, context: Context) -> Mapping[str, Any] | None:
-        return context.get(Ref("source", self.object_kind, self.namespace, self.object)).object
 
 
 class ReturnToStandIn(Step):
@@ -149,9 +141,6 @@ class ReturnToStandIn(Step):
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Service", self.namespace, self.service)
-
-    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
-        return [(verb, self.ref(context)) for verb in ("get", "patch")]
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any(name.startswith(("object:target/Service/", "staged-sync:")) for name in recorded_changes)

@@ -65,11 +65,7 @@ def locked_error(state: Path, row: Holder | None) -> Locked:
         "another operator is moving this cluster",
         why=f"{holder.who}@{holder.host} (pid {holder.pid}) since {holder.since:%Y-%m-%d %H:%M:%S} UTC{': ' if holder.doing else ''}{holder.doing}",
         hint="migrate status",
-        who=holder.who,
-        host=holder.host,
-        pid=holder.pid,
-        since=holder.since,
-        doing=holder.doing,
+        **vars(holder),
     )
 
 

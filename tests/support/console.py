@@ -139,7 +139,7 @@ class Console:
         try:
             journal.seed(plan, lifecycle)
             subjects = Subjects(plan, journal, lambda: ({"commands": commands, **self.clusters}, {}), ports, stranded_apps=stranded_apps)
-            result = command(Transitions.of(subjects, self.events.append))
+            result = command(Transitions(subjects, self.events.append))
         except MigrateError as error:
             result, killed = error, False  # type: ignore[assignment]  # a test compares both
         except Killed:

@@ -81,7 +81,7 @@ class Harness:
         try:
             journal.seed(self.plan, lifecycle)
             subjects = Subjects(self.plan, journal, lambda: (dict.fromkeys(self.sides, self.toy), {}), self.ports(), stranded_apps=stranded_apps)
-            transitions = Transitions.of(subjects, lambda _: None, rehearsal=True)
+            transitions = Transitions(subjects, lambda _: None, rehearsal=True)
             return command(transitions)
         except toy_system.Killed:
             return None

@@ -22,9 +22,8 @@ from portkey_migrate.commands.session.needed_calls import privileges_of
 from portkey_migrate.commands.session.other_migrations import other_migration_in
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
-from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor
@@ -181,7 +180,7 @@ class Examination:
         if not self.plan.nodes:
             return [Finding("talosctl", skip("the plan installs no machine"))]
         ports, talos = self.connections.ports, cast("Talos", self.connections.system("talos"))
-        context = Context("doctor", "", ports.clock, {"talos": talos}, ports.transport.fetch, ports.run, migration=NothingBegun(), plan=self.plan)
+        context = context_without_journal("doctor", ports, {"talos": talos}, self.plan)
         secrets = (
             registry.check_by_id("talos-secrets-are-backed-up").run(context)
             if talos.secrets()["exists"]

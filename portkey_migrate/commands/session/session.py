@@ -27,7 +27,6 @@ from portkey_migrate.commands.session.recovery.unrestored import mark_restored, 
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
-from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK
 from portkey_migrate.core.ports import Clock
@@ -53,7 +52,6 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.report.ending import Ending
     from portkey_migrate.commands.session.leases import Leases
     from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
-    from portkey_migrate.core.cluster.context import Context
 
 
 @contextmanager
@@ -343,7 +341,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         if journal.older_copy is not None:
             report({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
         _notify_of_questions(connections, notices, clusters)
-        transitions = Transitions.of(subjects, report, rehearsal=connections.name != "real")
+        transitions = Transitions(subjects, report, rehearsal=connections.name != "real")
         transitions.waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite)
         connections.make_commands = lambda: Commands(
             connections.ports, connections.settings, folder, state, connections.contexts, report, lambda: transitions.stopping,
@@ -377,11 +375,7 @@ def view(folder: Path, state: Path, options: Options, other_migration: Callable[
     subjects = Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
 
     def list_objects(side: str, kind: str) -> Sequence[Mapping[str, Any]]:
-        ports = connections.ports
-        context: Context = subjects.new_context(
-            "", "", ports.clock, connections.connect()[0], ports.transport.fetch, ports.run, migration=NothingBegun()
-        )
-        return context.list(side, kind)
+        return replace(subjects, connect=connections.connect).phase_context("").list(side, kind)  # `clusters` would call this again
 
     clusters.on_use = other_migrations.watcher(journal, connections.ports.clock, other_migration, list_objects)
     yield Viewer(plan, subjects, connections)

@@ -200,7 +200,7 @@ class Viewer:
         from portkey_migrate.commands.session.finish import Finisher
 
         self.connections.use(self.subjects.journal, finishes=True)
-        return Finisher(Transitions.of(self.subjects, lambda _: None), self.connections, state).preview()
+        return Finisher(Transitions(self.subjects, lambda _: None), self.connections, state).preview()
 
     def plan_of(self, subject: str) -> preview.PlanView:
         known = self.subjects.find(subject)

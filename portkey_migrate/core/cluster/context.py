@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, WORKLOADS, by_owner, is_owned, is_pod_of, own_pods, pod_labels
-from portkey_migrate.core.migration import Migration
+from portkey_migrate.core.migration import Migration, NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Change, Inventory, Node, NodeInventory, Observation, Plan, Ref, Side, Task, value_at
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.tasks import CopiedObjects
@@ -194,6 +194,10 @@ class Context:
                 if found["metadata"]["name"] == workload.name and (labels := pod_labels(workload.kind, found)) and labels not in selectors:
                     selectors.append(labels)
         return selectors
+
+
+def context_without_journal(subject: str, ports: Ports, systems: Mapping[str, System], plan: Plan) -> Context:
+    return Context(subject, "", ports.clock, systems, ports.transport.fetch, ports.run, migration=NothingBegun(), plan=plan)
 
 
 def begun_apps(context: Context) -> list[AppInventory]:

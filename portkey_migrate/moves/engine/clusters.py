@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import builtins
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, SendRefused, Usage, WrongCluster
-from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.ports import Clock, Ports, System
 from portkey_migrate.journal.rows import Pin
@@ -99,19 +97,9 @@ class Clusters:
     def _pin(self, systems: Mapping[str, System], identity: Identity, why: str, command: str, *, replace: bool = False) -> str:
         """Checks that the clusters are K3s and Talos, asks the operator to confirm them with the plan's name, and pins them."""
         check = registry.check_by_id("clusters-are-different")
-        result = check.run(
-            Context(
-                "",
-                "",
-                self.ports.clock,
-                systems,
-                self.ports.transport.fetch,
-                self.ports.run,
-                migration=NothingBegun(),
-                identity=identity,
-                plan=self.plan,
-            )
-        )
+        context = context_without_journal("", self.ports, systems, self.plan)
+        context.identity = identity
+        result = check.run(context)
         if not result.passes:
             raise Blocked(f"{check.id}: {result.message}", why=result.fix, hint="migrate preflight", check=check.id, result=result)
         connections: dict[str, dict[str, Any]] = {
@@ -152,7 +140,7 @@ def _describe(context: str, server: str, version: str, *, verified: bool) -> str
 _CONFLICT = 409
 
 
-class Pins:
+class Pins(System):
     """The pins as a system (`ports.System`), so that the task that creates the new cluster can pin it with a step like any other.
 
     An object for each pinned cluster, with the name `source` or `target`.
@@ -165,9 +153,6 @@ class Pins:
     def read(self, ref: Ref) -> Observation:
         pin = self._journal.pins().get(ref.name)
         return Observation(None) if pin is None else Observation({"uid": pin.uid, "ca": pin.ca_sha256}, pin.uid, pin.uid)
-
-    def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
-        return [{"metadata": {"name": role}, "uid": pin.uid} for role, pin in self._journal.pins().items()], ""
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         """Only this command changes pins."""
@@ -189,5 +174,5 @@ class Pins:
         """The fields for a pin of the cluster that `migrate` has created: uid, ca, context, server, version and verified."""
         return self._created()
 
-    def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
+    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return [["migrate", "pin"]]

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnknown, Refused, Unreachable, Usage  # fmt: skip
+from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
@@ -152,6 +153,11 @@ class Execution:
             return None
         latest = next(reversed(self.subjects.journal.transitions(subject.id)), None)
         return RollbackNeeds(self.subjects, self.say, subject, self.subjects.context(subject, latest))
+
+    def begin(self, subject: Subject, method: Method, inventory: Inventory | None, **values: Any) -> Transition:
+        """Records a transition of either direction. `values`: the other arguments of `Journal.begin`."""
+        values |= {"method": method.name, "guarantee": asdict(method.guarantee), "found": asdict(inventory) if inventory is not None else {}}
+        return self.subjects.journal.begin(subject.id, leaves=subject.state, plan_hash=self.subjects.plan.hash, **values)
 
     def say_begin(self, transition: Transition, *, switchover: bool = False, why: str = "") -> None:
         states = {"leaves": transition.leaves, "reaches": transition.reaches}

@@ -8,8 +8,9 @@ transition until its rollback to the first state begins.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from threading import Lock
 from typing import TYPE_CHECKING
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
@@ -21,7 +22,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.to_undo import in_effect, transitions_to_undo
 from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.engine.waiting import POLL_INTERVAL
+from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.traffic.stand_ins.steps import is_stand_in
 
 if TYPE_CHECKING:
@@ -40,19 +41,12 @@ class SharedSteps:
 
     journal: Journal
     states_of: Callable[[Subject], tuple[str, ...]]
-    _busy: dict[Ref, object] = field(default_factory=dict)
+    _locks: dict[Ref, Lock] = field(default_factory=dict)
     _ended_rows: dict[int, list[Row]] = field(default_factory=dict)  # by transition
 
-    @contextmanager
-    def alone_with(self, ref: Ref, clock: Clock) -> Iterator[None]:
+    def alone_with(self, ref: Ref, clock: Clock) -> AbstractContextManager[None]:
         """Keeps parallel moves away from one object. Otherwise two apps could both create it, or each could leave its undo to the other."""
-        turn = object()
-        while self._busy.setdefault(ref, turn) is not turn:
-            clock.sleep(POLL_INTERVAL)  # not a lock of `threading`, which the simulated time of the lab would not see
-        try:
-            yield
-        finally:
-            del self._busy[ref]
+        return holding(self._locks.setdefault(ref, Lock()), clock)
 
     def other_users(self, subject_id: str, ref: Ref, step: str = "") -> list[str]:
         """The other subjects of the same kind that hold this step of an object, or any step of it."""

@@ -59,10 +59,6 @@ class Transitions:
     def __post_init__(self) -> None:
         self.execution = Execution(self.subjects, self.say, lambda: self.stopping)
 
-    @classmethod
-    def of(cls, subjects: Subjects, say: EventHandler, *, rehearsal: bool = False) -> Transitions:
-        return cls(subjects, say, rehearsal)
-
     # ---- commands ----
 
     def advance(self, id_: str, to: str | None = None, *, limit: str | None = None) -> Outcome:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, NoReturn
 
@@ -92,20 +92,8 @@ class _Back(Model):
 
     def record(self) -> None:
         (rows, first), inventory = self.rows(), self.subjects.inventory(self.subject)
-        self.transition = self.subjects.journal.begin(
-            self.subject.id,
-            leaves=self.subject.state,
-            reaches=self.to_state,
-            direction="back",
-            method=self.method.name,
-            rows=self.changes.rows(rows),
-            of=first,
-            by_itself=self.by_itself,
-            plan_hash=self.subjects.plan.hash,
-            found=asdict(inventory) if inventory is not None else {},
-            guarantee=asdict(self.method.guarantee),
-            why=self.why[:500],
-        )
+        rows, reason = self.changes.rows(rows), {"of": first, "by_itself": self.by_itself, "why": self.why[:500]}
+        self.transition = self.execution.begin(self.subject, self.method, inventory, reaches=self.to_state, direction="back", rows=rows, **reason)
         self.execution.say_begin(self.transition, why=self.why)
 
     def act(self) -> None:

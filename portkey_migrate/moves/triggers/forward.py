@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import takewhile
@@ -180,18 +180,8 @@ class Advance(_Forward):
         subject, method, inventory = self.subject, self.method, self.context.subject_inventory
         part = with_stand_ins(self._recipe[self.dest], self.context)
         rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
-        self.transition = self.subjects.journal.begin(
-            subject.id,
-            leaves=subject.state,
-            reaches=self.dest,
-            direction="forward",
-            method=method.name,
-            rows=rows,
-            plan_hash=self.subjects.plan.hash,
-            found=asdict(inventory) if inventory else {},
-            guarantee=asdict(method.guarantee),
-            recipe=self.subjects.next_rollback_recipe(subject, inventory).data(),
-        )
+        recipe = self.subjects.next_rollback_recipe(subject, inventory).data()
+        self.transition = self.execution.begin(subject, method, inventory, reaches=self.dest, direction="forward", rows=rows, recipe=recipe)
         switches = any(map(is_switchover, rows)) and subject.method != ADOPTED  # the users of an adopted app are on Talos already
         self.execution.say_begin(self.transition, switchover=switches and self.subjects.announces_switchover(subject))
 

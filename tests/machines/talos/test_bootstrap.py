@@ -89,7 +89,7 @@ class Computer:
             connections.set_unverified(session.Options(), journal.pins())
             journal.seed(plan, lifecycle)
             clusters = Clusters(plan, journal, ports, connections.connect, lambda _: None)
-            return do(Transitions.of(Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps), lambda _: None))
+            return do(Transitions(Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps), lambda _: None))
         except Killed:
             return None
         except MigrateError as error:

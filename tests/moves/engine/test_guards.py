@@ -223,7 +223,7 @@ def test_refusal_names_each_rule_that_fails_and_no_check_runs(harness, ran):
 
 def notes_of(harness, command):
     events = []
-    assert isinstance(harness.run(lambda engine: command(Transitions.of(engine.subjects, events.append))), Refused)
+    assert isinstance(harness.run(lambda engine: command(Transitions(engine.subjects, events.append))), Refused)
     return [event["text"] for event in events if event["event"] == "note"]
 
 

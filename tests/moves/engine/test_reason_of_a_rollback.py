@@ -7,7 +7,7 @@ from tests.support.toy_moves import ConfirmingOperator
 
 def run_and_show(harness, command):
     lines, progress = [], Progress()
-    harness.run(lambda made: command(Transitions.of(made.subjects, lambda event: lines.extend(progress.lines(event)), rehearsal=True)))
+    harness.run(lambda made: command(Transitions(made.subjects, lambda event: lines.extend(progress.lines(event)), rehearsal=True)))
     return lines
 
 

@@ -51,6 +51,10 @@ class SubjectStatus(NamedTuple):
     rollback_end: RollbackEnd | None = None  # since when it can no longer be rolled back without loss
     strategy: str = ""
 
+    @property
+    def name(self) -> str:
+        return self.subject.partition("/")[2]
+
 
 def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo | None) -> str:
     """`4 apps have been down since 14:01:29 (2h, limit 8h)`."""
@@ -186,10 +190,10 @@ class Report(NamedTuple):
         shown = [one for one in self.phases if wide or one.state not in ("closed", "pending")]
         closed = [one for one in self.phases if one.state == "closed"]
         pending = [one for one in self.phases if one.state == "pending"]
-        rows = [(one.symbol, one.subject.split("/", 1)[1], one.state, one.note) for one in shown]
+        rows = [(one.symbol, one.name, one.state, one.note) for one in shown]
         if not wide:
-            rows = [("✔", one.subject.split("/", 1)[1], one.state, "") for one in closed[-1:]] + rows
-            rows += [("○", one.subject.split("/", 1)[1], one.state, one.note) for one in pending[:1]]
+            rows = [("✔", one.name, one.state, "") for one in closed[-1:]] + rows
+            rows += [("○", one.name, one.state, one.note) for one in pending[:1]]
             left = {word: self.totals.get("phase", {}).get(word, 0) - 1 for word in ("closed", "pending")}
             counted = [f"{number} more {word}" for word, number in left.items() if number > 0]
             rows += [("", ", ".join(counted), "", "")] if counted else []
@@ -255,7 +259,7 @@ class StatusColumn(NamedTuple):
 
 COLUMNS = (
     StatusColumn("", lambda one: one.symbol),
-    StatusColumn("APP", lambda one: one.subject.split("/", 1)[1]),
+    StatusColumn("APP", lambda one: one.name),
     StatusColumn("STATE", lambda one: one.state),
     StatusColumn("SERVED BY", _served_by),
     StatusColumn("DOWN", lambda one: one.down, always=False),
@@ -277,7 +281,7 @@ def _fixes(lines: Sequence[str]) -> list[Block]:
 
 def _facts_table(one: SubjectStatus) -> Table:
     """The facts about the data of an app, one in each row."""
-    return Table((Column(one.subject.split("/", 1)[1].upper()), Column("DETAILS", folds=True)), one.facts)
+    return Table((Column(one.name.upper()), Column("DETAILS", folds=True)), one.facts)
 
 
 def _document(one: SubjectStatus) -> dict[str, Any]:

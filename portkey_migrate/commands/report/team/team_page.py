@@ -259,7 +259,7 @@ def build(
         nodes = _with_planned(nodes, plan, "node")
     last = _last_k3s_node(plan, nodes) if plan is not None else None
     if last is not None and last.symbol != "○" and not (has_ended or _k3s_is_destroyed(known)):
-        back = f"after {_name(last)} was rolled back"
+        back = f"after {last.name} was rolled back"
         known = known._replace(apps=[app._replace(back=back) if app.serves == "Talos" else app for app in known.apps])
     found = rules.warnings(plan) if plan is not None else []
     return TeamPage(
@@ -268,7 +268,7 @@ def build(
         apps=tuple(known.apps),
         phases=tuple(_phases(known, plan, snapshot)),
         nodes=tuple(nodes),
-        serving={cluster: names for cluster in CLUSTERS if (names := tuple(_name(app) for app in known.apps if app.serves == cluster))},
+        serving={cluster: names for cluster in CLUSTERS if (names := tuple(app.name for app in known.apps if app.serves == cluster))},
         timeline=build_timeline(_by_phase(known.phases, [*nodes, *known.apps]), moves, now, tz),
         rollback=(*_rollback(known, last, plan, has_ended=has_ended), *_data_loss(known, now, tz)),
         accepted=[warning for warning in found if warning.reason],
@@ -277,10 +277,6 @@ def build(
         now=now,
         tz=tz,
     )
-
-
-def _name(status: SubjectStatus) -> str:
-    return status.subject.partition("/")[2]
 
 
 def _by_subject(moves: Sequence[Any]) -> dict[str, list[Any]]:
@@ -306,17 +302,17 @@ def _not_begun(id_: str, plan: Plan) -> SubjectStatus:
 
 def _by_phase(phases: Sequence[SubjectStatus], subjects: Sequence[SubjectStatus]) -> list[SubjectStatus]:
     """Each phase, followed by its subjects."""
-    grouped = [status for phase in phases for status in (phase, *(subject for subject in subjects if subject.phase == _name(phase)))]
+    grouped = [status for phase in phases for status in (phase, *(subject for subject in subjects if subject.phase == phase.name))]
     return grouped + [subject for subject in subjects if subject not in grouped]
 
 
 def _phases(report: Report, plan: Plan | None, snapshot: Snapshot | None) -> list[PhaseProgress]:
     recorded = {phase["name"]: phase["goal"] for phase in (snapshot.plan.get("phases", ()) if snapshot is not None else ())}
     if plan is None:
-        return [PhaseProgress(phase, recorded.get(_name(phase), ""), 0, 0) for phase in report.phases]
+        return [PhaseProgress(phase, recorded.get(phase.name, ""), 0, 0) for phase in report.phases]
     goals, items = {phase.name: phase.goal for phase in plan.phases}, [*plan_items(plan, snapshot)]
-    reached = ((phase, [item.reached for item in items if item.phase == _name(phase)]) for phase in report.phases)
-    return [PhaseProgress(phase, goals.get(_name(phase), ""), sum(of_items), len(of_items)) for phase, of_items in reached]
+    reached = ((phase, [item.reached for item in items if item.phase == phase.name]) for phase in report.phases)
+    return [PhaseProgress(phase, goals.get(phase.name, ""), sum(of_items), len(of_items)) for phase, of_items in reached]
 
 
 def _rollback(report: Report, last: SubjectStatus | None, plan: Plan | None, *, has_ended: bool) -> list[str]:
@@ -331,8 +327,8 @@ def _rollback(report: Report, last: SubjectStatus | None, plan: Plan | None, *, 
         why = "the plan does not name every machine of K3s" if plan is not None else "the plan cannot be read"
         return [f"It is unknown until when apps can be rolled back, because {why}."]
     if last.symbol != "○":
-        return [f"No app can be rolled back now, because {_name(last)} was the last node of K3s. Roll back {_name(last)} first."]
-    return [f"Apps can be rolled back until {_name(last)}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
+        return [f"No app can be rolled back now, because {last.name} was the last node of K3s. Roll back {last.name} first."]
+    return [f"Apps can be rolled back until {last.name}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
 
 
 def _k3s_is_destroyed(report: Report) -> bool:

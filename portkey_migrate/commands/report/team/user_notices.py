@@ -87,9 +87,9 @@ def build(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]],
     running = bool(report.holder)
     down = [_down(app, plan, running=running and app.subject not in parked, now=now) for app in report.apps if app.down_since is not None]
     down.sort(key=lambda outage: outage.since)
-    uncertain = [_name(app) for app in report.apps if app.down_since is None and (app.subject in parked or not (app.confirmed or running))]
+    uncertain = [app.name for app in report.apps if app.down_since is None and (app.subject in parked or not (app.confirmed or running))]
     ended = [
-        PastOutage(_name(app), outage.since, outage.until)
+        PastOutage(app.name, outage.since, outage.until)
         for app in report.apps
         for outage in outages.outages(moves.get(app.subject, ()))
         if outage.until is not None and now - outage.until < _RECENT
@@ -97,7 +97,7 @@ def build(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]],
     past = sorted(ended, key=lambda outage: outage.until, reverse=True)[:_MOST_RECENT]
     coming = tuple(_coming(report, plan, moves, now))
     state, headline = _headline(report, [outage.app for outage in down], uncertain, coming)
-    undone = tuple(_name(app) for app in report.apps if app.serves == "K3s" and any(outage.app == _name(app) for outage in past))
+    undone = tuple(app.name for app in report.apps if app.serves == "K3s" and any(outage.app == app.name for outage in past))
     sentences = _sentences(report, down, uncertain)
     if running and _drains(moves):
         sentences.append("A machine is being replaced, so apps can be unavailable for a moment.")
@@ -124,10 +124,6 @@ def _notice(plan: Plan | None, app: str) -> str:
     return plan.apps[app].tell if plan is not None and app in plan.apps else ""
 
 
-def _name(app: SubjectStatus) -> str:
-    return app.subject.partition("/")[2]
-
-
 def _down(status: SubjectStatus, plan: Plan | None, *, running: bool, now: datetime) -> DownApp:
     since = status.down_since or now
     planned = since + timedelta(seconds=status.budget) if status.budget else None
@@ -140,7 +136,7 @@ def _down(status: SubjectStatus, plan: Plan | None, *, running: bool, now: datet
         why = "The plan has no limit for this downtime."
     elif planned <= now:
         why = f"It takes longer than the planned {duration(status.budget)}."
-    return DownApp(_name(status), since, None if why or planned is None else next_minute(planned), why, _notice(plan, _name(status)))
+    return DownApp(status.name, since, None if why or planned is None else next_minute(planned), why, _notice(plan, status.name))
 
 
 def next_minute(at: datetime) -> datetime:
@@ -156,7 +152,7 @@ def _coming(report: Report, plan: Plan | None, moves: Mapping[str, Sequence[Any]
     for app in report.apps:
         moving = bool(report.holder) and any(move.ended is None and move.direction == "forward" for move in moves.get(app.subject, ()))
         if app.down_since is None and (app.serves == "K3s" or (moving and not app.confirmed)):
-            name = _name(app)
+            name = app.name
             out.append(ComingMove(name, _notice(plan, name), moving, None if moving else _earliest(name, plan, waits.get(app.subject), now)))
     return sorted(out, key=lambda move: not move.now)
 

@@ -206,7 +206,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             subjects=effective,
             totals=totals,
             serving=serving,
-            open=[Move(move, _rows(db, move.id), _check_records(db, move.id)) for move in moving],
+            open=[_whole(db, move) for move in moving],
             last=last,
             pins={pin.role: pin for pin in select(db, Pin, "ORDER BY role")},
             refused=_refusals(db, ids),
@@ -250,12 +250,9 @@ def _page(db: sqlite3.Connection, moving: Sequence[Transition], page: int) -> li
     return list(listed.values())
 
 
-def _rows(db: sqlite3.Connection, transition: int) -> list[Row]:
-    return select(db, Row, 'WHERE "transition" = ? ORDER BY n', (transition,))
-
-
-def _check_records(db: sqlite3.Connection, transition: int) -> list[CheckRecord]:
-    return select(db, CheckRecord, 'WHERE "transition" = ? ORDER BY id', (transition,))
+def _whole(db: sqlite3.Connection, move: Transition) -> Move:
+    rows = select(db, Row, 'WHERE "transition" = ? ORDER BY n', (move.id,))
+    return Move(move, rows, select(db, CheckRecord, 'WHERE "transition" = ? ORDER BY id', (move.id,)))
 
 
 #: For a parameter that is a JSON list of subjects. One query for all of them is faster than one for each.
@@ -297,7 +294,7 @@ def history(state: Path, subject: str | None = None, since: datetime | None = No
     limits = {"subject": subject, "since": when(since)}
     with reading(path) as db:
         moves = select(db, Transition, "WHERE (:subject IS NULL OR subject = :subject) AND (:since IS NULL OR begun >= :since) ORDER BY id", limits)
-        entries = [HistoryEntry(move.begun, move.subject, Move(move, _rows(db, move.id), _check_records(db, move.id))) for move in moves]
+        entries = [HistoryEntry(move.begun, move.subject, _whole(db, move)) for move in moves]
         without_move = 'WHERE "transition" IS NULL AND (:subject IS NULL OR subject = :subject) AND (:since IS NULL OR at >= :since) ORDER BY id'
         refusals: dict[tuple[datetime, str], list[CheckRecord]] = {}
         for record in select(db, CheckRecord, without_move, limits):

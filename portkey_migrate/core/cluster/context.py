@@ -200,9 +200,10 @@ def context_without_journal(subject: str, ports: Ports, systems: Mapping[str, Sy
     return Context(subject, "", ports.clock, systems, ports.transport.fetch, ports.run, migration=NothingBegun(), plan=plan)
 
 
-def begun_apps(context: Context) -> list[AppInventory]:
-    """The recorded inventories of the apps of the plan."""
-    recorded = (context.migration.recorded(f"app/{name}") for name in (context.plan.apps if context.plan is not None else ()))
+def begun_apps(context: Context, state: str = "") -> list[AppInventory]:
+    """The recorded inventories of the apps of the plan. With `state`: of those that have reached it."""
+    subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
+    recorded = (context.migration.recorded(subject) for subject in subjects if not state or context.migration.reached(subject, state))
     return [inventory for inventory in recorded if isinstance(inventory, AppInventory)]
 
 

@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps, is_node_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, lineage_of
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, CalledService, Change, Fields, Observation, Ref, Side, escape_key, value_at
@@ -123,9 +123,7 @@ class LeadCalls(_CallStep):
         """Whether Talos serves the Service: the source leads its callers there, or it belongs to another app that was switched over."""
         if context.get(Ref("source", "EndpointSlice", self.namespace, calls_name(self.service))).object is not None:
             return True
-        apps = (f"app/{name}" for name in (context.plan.apps if context.plan else ()))
-        inventories = (context.migration.recorded(app) for app in apps if context.migration.reached(app, "routed"))
-        return any(isinstance(inventory, AppInventory) and self._belongs_to(inventory) for inventory in inventories)
+        return any(map(self._belongs_to, begun_apps(context, "routed")))
 
     def _belongs_to(self, inventory: AppInventory) -> bool:
         if inventory.owns_whole_namespaces:
@@ -269,8 +267,6 @@ def called_by_earlier_moves(inventory: AppInventory, context: Context) -> tuple[
     """The Services of an app whose callers on Talos an earlier release has led to K3s, without a relay."""
 
     def read() -> dict[str, CalledService]:
-        subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
-        begun = (context.migration.recorded(subject) for subject in subjects if context.migration.reached(subject, "prepared"))
-        return {f"Service/{called.namespace}/{called.name}": called for other in begun if isinstance(other, AppInventory) for called in other.calls}
+        return {f"Service/{called.namespace}/{called.name}": called for other in begun_apps(context, "prepared") for called in other.calls}
 
     return tuple(called for name, called in context.remembered("calls of earlier moves", read).items() if name in inventory.owned)

@@ -20,7 +20,7 @@ from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
 from portkey_migrate.apps.platform.product import GitOps, chosen_name, listing
 from portkey_migrate.apps.platform.shared_deployers import objects_of, others_among, resource_name, waiting_for
 from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.items import Check, Item
@@ -306,9 +306,8 @@ def _is_tracked(name: str, context: Context) -> bool:
 def _recorded_policy(application: str, context: Context) -> Fields | None:
     """The policy of an Application that the move of another app has paused."""
     namespace = context.names("source").argocd_namespace
-    for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
-        inventory = context.migration.recorded(subject) if context.migration.reached(subject, "prepared") else None
-        shared = inventory.shared_deployer("Application", namespace, application) if isinstance(inventory, AppInventory) else None
+    for inventory in begun_apps(context, "prepared"):
+        shared = inventory.shared_deployer("Application", namespace, application)
         if shared is not None and shared.automated is not None:
             return shared.automated
     return None

@@ -20,8 +20,9 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.model import App, Plan, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
-from portkey_migrate.core.model.ways import COPY, EXPORT, LEFT_BEHIND, OPERATOR, REBIND, REMOUNT, REPLICATE, VolumeSettings
+from portkey_migrate.core.model.ways import COPY, DISK, EXPORT, LEFT_BEHIND, OPERATOR, REBIND, REMOUNT, REPLICATE, VolumeSettings, way_of_folder
 from portkey_migrate.data.databases.servers import read_databases
+from portkey_migrate.data.disks.discovery import with_disks
 from portkey_migrate.data.volumes.checks import name_problem
 from portkey_migrate.data.volumes.node_folders import read_node_folders
 
@@ -91,7 +92,8 @@ def _folders(assignment: Assignment, plan: Plan | None) -> list[Mount]:
     for name, app in assignment.apps.items():
         left_behind = folders_left_behind(plan.apps[name], plan) if plan is not None else set()
         for mount in _mounted_directly(pod_specs(assignment, app), left_behind):
-            users.setdefault(mount, {})[name] = None
+            way = way_of_folder(mount.name, plan.apps[name].volumes) if plan is not None and mount.way == COPY else mount.way
+            users.setdefault(mount._replace(way=way), {})[name] = None
     of_apps = {mount.name for mount in users}
     others = (pods.spec for key, templates in assignment.index.workloads.items() if not assignment.places[key].apps for pods in templates)
     given_up = {folder.rstrip("/") for folder in plan.leave_behind.get(HOST_PATHS, ())} if plan is not None else set()
@@ -115,6 +117,8 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     ways, copies = context.remembered("ways of volumes", lambda: Ways(assignment.index)), data == "copied"
     folders = read_node_folders(app, workloads, context.plan, ways, copies=copies)
     if data == "none":
+        if folders:
+            refuse(app, f"its method keeps no data, so {folders[0].folder} would not move", "phases/apps.yaml: method: handover")
         return {}
     mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
     replicated = replicated_claims(assignment.apps[app.name].workloads, assignment)
@@ -127,6 +131,7 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     _refuse_unused_settings(app, volumes)
     if copies and volumes and not replicated and not any(volume.way == COPY for volume in volumes):
         _refuse_copy_of_nothing(app, volumes)
+    volumes = with_disks(app, volumes, assignment, context)
     shares = tuple(sorted({share for workload in workloads for share, writes in _shares(workload, volumes) if writes}))
     namespaces = dict.fromkeys(workload.namespace for workload in workloads)
     backups = [backup for namespace in namespaces for backup in replication_sources(context, "source", namespace)]
@@ -156,7 +161,7 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
         if is_for_one_pod(there):
             fix = "bind its volume to a ReadWriteOnce claim of the same name: docs/volumes.md#access-modes"
             refuse(app, f"claim {name} is ReadWriteOncePod, so no Pod can copy it while the app runs", fix)
-    elif way != way_without_copy(found):
+    elif way not in (DISK, way_without_copy(found)):
         fix = f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}"
         refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
     elif settings.storage_class or settings.size:
@@ -204,8 +209,9 @@ def _refuse_copy_for_several_apps(app: App, claim: ObjectKey, assignment: Assign
 
 def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:
     """The screens would warn of copies and of lost writes that do not happen."""
-    method = "handover" if any(volume.way == REBIND for volume in volumes) else "shared"
-    fix = f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{volumes[0].namespace}/{volumes[0].claim}: copy}}"
+    method = "handover" if any(volume.way in (REBIND, DISK) for volume in volumes) else "shared"
+    name = volumes[0].folder or f"{volumes[0].namespace}/{volumes[0].claim}"
+    fix = f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{name}: copy}}"
     refuse(app, "its method is copy, but none of its volumes is copied: Talos can use them where they are", fix)
 
 
@@ -220,7 +226,8 @@ def _refuse_shared_namesakes(app: App, volumes: Sequence[Volume], assignment: As
 def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:
     """A misspelled name would leave the volume with the way of the method."""
     names = [volume.folder or f"{volume.namespace}/{volume.claim}" for volume in volumes]
-    if unknown := sorted(app.volumes.keys() - set(names)):
+    used = {stated for stated, settings in app.volumes.items() for name in names if name == stated or way_of_folder(name, {stated: settings}) == DISK}
+    if unknown := sorted(app.volumes.keys() - used):
         refuse(app, f"the plan names the volume {unknown[0]}, but the app has {', '.join(names) or 'none'}", "correct `volumes` in phases/apps.yaml")
 
 

@@ -11,6 +11,7 @@ from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, KeepSender, MakeEmptyClaim, MakeMissingClaim
+from portkey_migrate.data.disks.recipe import link_top_folders
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
 from portkey_migrate.data.volumes.ceph import Blocklist, RestorePoint
@@ -24,12 +25,12 @@ from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 
 def prepare_source(inventory: AppInventory) -> list[Item]:
     """Protects the data on K3s from being deleted with its claim, and gives each folder of a node a claim."""
-    return [*_retain(inventory), *_folder_claims(inventory)]
+    return [*_retain(inventory), *_folder_claims(inventory), *link_top_folders(inventory)]
 
 
 def release_source(inventory: AppInventory) -> list[Item]:
     """Undoes `prepare_source`."""
-    return [*undo(_folder_claims(inventory)), *undo(_retain(inventory), only_if=("volume-is-in-use",))]
+    return [*undo(link_top_folders(inventory)), *undo(_folder_claims(inventory)), *undo(_retain(inventory), only_if=("volume-is-in-use",))]
 
 
 def _retain(inventory: AppInventory) -> list[Item]:
@@ -37,7 +38,8 @@ def _retain(inventory: AppInventory) -> list[Item]:
 
 
 def _folder_claims(inventory: AppInventory) -> list[Item]:
-    return [step(volume.namespace, volume.folder) for volume in inventory.folders for step in (MakeFolderVolume, MakeFolderClaim)]
+    places = ((volume.namespace, volume.folder, f"@{volume.namespace}" if volume.disk and volume.qualified else "") for volume in inventory.folders)
+    return [step(*place) for place in places for step in (MakeFolderVolume, MakeFolderClaim)]
 
 
 def create_claims(inventory: AppInventory) -> list[Item]:

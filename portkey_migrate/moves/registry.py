@@ -28,6 +28,7 @@ from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.copy import steps as copy_steps
 from portkey_migrate.data.databases import checks as databases_checks
 from portkey_migrate.data.databases import dumps
+from portkey_migrate.data.disks import steps as disks_steps
 from portkey_migrate.data.exports import checks as exports_checks
 from portkey_migrate.data.exports import steps as exports_steps
 from portkey_migrate.data.volumes import ceph, claims, definitions, node_folders, retention, storage_test
@@ -71,7 +72,7 @@ MODULES = (
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
-    definitions, retention, storage_test, writers,
+    definitions, retention, storage_test, writers, disks_steps,
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, virtual_address, nodes, proxmox_checks, devices, restore, snapshots, proxmox_steps,
     talos_checks, talos_disks, talos_installation, talos_steps,

@@ -211,7 +211,7 @@ def place_of_app(context: Context, side: Side, namespace: str, claim: str) -> Pl
     inventory = context.inventory
     if inventory is None:
         return {}
-    reused = {volume.claim for volume in inventory.reused if volume.namespace == namespace}  # K3s may still use them
+    reused = {volume.claim for volume in inventory.reused if volume.namespace == namespace and not volume.disk}  # K3s may still use them
     for member in inventory.members:
         workload = context.get(member.ref(side)).object if member.namespace == namespace else None
         spec = pod_spec(member.kind, with_node_names(context, member.kind, workload) if side == "source" else workload)
@@ -232,7 +232,7 @@ def place_of_app(context: Context, side: Side, namespace: str, claim: str) -> Pl
 
 
 def with_claims(volumes: Sequence[Mapping[str, Any]], namespace: str, inventory: AppInventory | None) -> list[Mapping[str, Any]]:
-    """The volumes of a Pod as it has them on Talos: with a claim in place of each folder of a K3s node that is copied."""
+    """The volumes of a Pod as it has them on Talos: with a claim in place of each folder of a K3s node that moves."""
     claims = {volume.folder: volume.claim for volume in (inventory.folders if inventory is not None else ()) if volume.namespace == namespace}
     replaced = ((volume, claims.get(str(value_at(volume, "hostPath.path")).rstrip("/"))) for volume in volumes)
     return [{"name": volume["name"], "persistentVolumeClaim": {"claimName": claim}} if claim else volume for volume, claim in replaced]

@@ -30,7 +30,7 @@ def storage_of(volume: Object) -> str:
     """The storage of a PersistentVolume, as a word for people; the name of its driver if that is not a known one."""
     if share_of(volume):
         return SMB if is_smb(volume) else NFS
-    if _local_path(volume):
+    if local_path(volume):
         return LOCAL_PATH
     driver = str(value_at(volume, "spec.csi.driver") or "other")
     return next((name for known, name in _DRIVERS.items() if driver.endswith(known)), driver)
@@ -104,13 +104,13 @@ class Ways:
         return at, below
 
 
-def _local_path(volume: Object) -> str:
+def local_path(volume: Object) -> str:
     return str(value_at(volume, "spec.local.path") or value_at(volume, "spec.hostPath.path") or "")
 
 
 def _place(volume: Object) -> str:
     """`MACHINE:/path` of a PersistentVolume that is a folder; else ""."""
-    path = _local_path(volume)
+    path = local_path(volume)
     return (f"{only_node(volume)}:{path}" if path else share_of(volume)).rstrip("/")
 
 

@@ -15,6 +15,7 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import gitops, installs, schematics
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.example import example_folder
+from portkey_migrate.commands.inspection.folders import volume_lines
 from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
@@ -163,7 +164,8 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), "    " + entry("method", proposal.method)]
     if app.select:
         lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
-    lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items()]
+    lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items() if key != "volumes"]
+    lines += [f"    {line}" for line in volume_lines(home, app)]
     if app.installed:
         with_history = "Talos has it with 0 replicas. To give up the history of Prometheus, take that out of `select`"
         alone = "each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas"

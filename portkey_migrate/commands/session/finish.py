@@ -231,6 +231,7 @@ class Finisher:
             if inventory.copied and inventory.strategy == ROLLING:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
             yield from (Listed(_TALOS, "retained volume", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)
+            yield from (Listed(disk.target_node, "ExistingVolumeConfig, to keep in its configuration", f"for {disk}") for disk in inventory.disks)
             volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
             # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
             yield from (Listed(_K3S, "old volume, if on other storage" if machines else "old volume", name) for name in volumes)

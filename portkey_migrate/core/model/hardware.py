@@ -19,6 +19,7 @@ class Disk:
     mounts: tuple[str, ...] = ()
     has_k3s: bool = False  # the old system or K3s needs it to start
     has_talos: bool = False
+    is_kept: bool = False  # it is the `DataDisk` of an app
 
     @property
     def lasting_name(self) -> str:
@@ -30,6 +31,40 @@ class Disk:
         content = "K3s" if self.has_k3s else "Talos" if self.has_talos else f"{', '.join(self.content)}{mounted}" if self.content else "empty"
         facts = (f"{self.size / 1e9:.0f} GB", self.model, self.serial and f"serial {self.serial}", content)
         return f"{self.name} ({', '.join(filter(None, facts))})"
+
+
+#: A link on a data disk to its top folder. Talos keeps an empty mount point if the disk is missing, and an app would start on that.
+LINK_TO_TOP = ".portkey-migrate-disk/top"
+
+
+@dataclass(frozen=True)
+class DataDisk:
+    """A disk with only data, which Talos mounts again."""
+
+    uuid: str  # of its file system
+    machine: str  # NAME@ADDRESS of the machine of K3s that has it
+    mount: str  # where it is mounted there
+    top: str  # owner, group and mode of its top folder, as `1000:1000 775`
+    target: str  # NAME@ADDRESS of the machine of Talos that gets it
+
+    @property
+    def node(self) -> str:
+        return self.machine.partition("@")[0]
+
+    @property
+    def target_node(self) -> str:
+        return self.target.partition("@")[0]
+
+    @property
+    def target_address(self) -> str:
+        return self.target.partition("@")[2]
+
+    @property
+    def is_carried(self) -> bool:
+        return self.target != self.machine
+
+    def __str__(self) -> str:
+        return f"the disk {self.mount} of {self.node}"
 
 
 @dataclass(frozen=True)

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from portkey_migrate.core.model.changes import Fields, Ref
-from portkey_migrate.core.model.hardware import Hardware
+from portkey_migrate.core.model.hardware import DataDisk, Hardware
 from portkey_migrate.core.model.relays import BY_RELAYS, BY_ROUTES, Relay
 from portkey_migrate.core.model.tasks import ROLLING, CopiedObjects
-from portkey_migrate.core.model.ways import COPY, EXPORT, REBIND, REMOUNT
+from portkey_migrate.core.model.ways import COPY, DISK, EXPORT, REBIND, REMOUNT
 
 #: The kinds of fences: an admission policy for the app's Pods, a quota for its whole namespace, or none.
 BY_POLICY, BY_QUOTA, NO_FENCE = "policy", "quota", "none"
@@ -131,6 +131,8 @@ class Volume:
     target_class: str = ""  # the StorageClass of its copy; "": the same name as on the source if the target has it, else the default one
     target_size: str = ""  # of its copy; "": as on the source
     qualified: bool = False  # the app has a claim of this name in another namespace
+    disk: DataDisk | None = None  # with the way `disk`
+    path_on_disk: str = ""
 
     @property
     def label(self) -> str:
@@ -305,12 +307,21 @@ class AppInventory:
     @property
     def reused(self) -> tuple[Volume, ...]:
         """The volumes whose data both clusters use, one after the other."""
-        return tuple(volume for volume in self.volumes if self.way_of(volume) in (REBIND, REMOUNT))
+        return tuple(volume for volume in self.volumes if self.way_of(volume) in (REBIND, REMOUNT, DISK))
 
     @property
     def folders(self) -> tuple[Volume, ...]:
         """The volumes that are folders of a node, without a claim."""
         return tuple(volume for volume in self.volumes if volume.folder)
+
+    @property
+    def on_disks(self) -> tuple[Volume, ...]:
+        """The volumes that move with their disk."""
+        return tuple(volume for volume in self.volumes if volume.disk)
+
+    @property
+    def disks(self) -> tuple[DataDisk, ...]:
+        return tuple(dict.fromkeys(volume.disk for volume in self.volumes if volume.disk))
 
     @property
     def images(self) -> tuple[Volume, ...]:

@@ -9,7 +9,7 @@ from typing import Any
 
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
-from portkey_migrate.core.model.ways import VolumeSettings
+from portkey_migrate.core.model.ways import DISK, VolumeSettings
 
 #: The method of a node that does not exist yet.
 NEW_NODE = "create"
@@ -99,6 +99,10 @@ class App:
     def copies(self) -> bool:
         """Whether its method copies volumes."""
         return self.method == "copy"
+
+    @property
+    def keeps_disks(self) -> bool:
+        return any(volume.way == DISK for volume in self.volumes.values())
 
     def path_of(self, host: str) -> str:
         """The path that shows on a host whether the app works; "" if there is none."""

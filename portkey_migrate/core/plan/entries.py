@@ -404,13 +404,13 @@ class SelectorEntry(Entry):
 
 
 VolumeName = Annotated[str, AfterValidator(_matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/CLAIM, or the /FOLDER of a node"))]
-Way = Literal["rebind", "remount", "copy"]
+Way = Literal["rebind", "remount", "copy", "disk"]
 
 
 class VolumeEntry(Entry):
     """How one volume of an app moves. A single word is its way."""
 
-    way: Way | None = Field(None, description="`rebind` for Ceph, `remount` for a share, or `copy`. Default: as the method does it.")
+    way: Way | None = Field(None, description="`rebind` for Ceph, `remount` for a share, `disk` for a data disk, or `copy`. Default: by the method.")
     storage_class: Text | None = Field(None, description="The StorageClass of its copy on Talos. Default: the same name, else the default class.")
     size: Annotated[str, AfterValidator(_matches(r"[1-9]\d*(Mi|Gi|Ti|M|G|T)", "should be a size such as 20Gi"))] | None = Field(
         None, description="The size of its copy on Talos. Default: that of the claim, and 10Gi for the folder of a node."

@@ -115,7 +115,7 @@ def claim_is_bound(context: Context) -> CheckResult:
     if wrong:
         return block("; ".join(wrong), [f"kubectl describe pvc -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
     places = [f"{volume.claim} is bound to {f'{volume.pool}/{volume.image}' if volume.image else volume.volume}, {volume.size}" for volume in volumes]
-    return ok(", ".join(places) or f"no claim; the app writes to {', '.join(inventory.shares)}", **values)
+    return ok(", ".join(places) or f"no claim; the app writes to {', '.join(map(str, (*inventory.shares, *inventory.disks)))}", **values)
 
 
 def name_problem(volume: Volume) -> str:
@@ -290,7 +290,7 @@ def _foreign_pods(context: Context, reused: Sequence[Volume]) -> Iterator[str]:
     for side, namespace in product(context.sides, inventory.namespaces):
         bound_again, copied = (
             {volume.claim for volume in volumes if volume.namespace == namespace and f"{namespace}/{volume.claim}" in inventory.own_claims}
-            for volumes in (reused, inventory.copied)
+            for volumes in ([volume for volume in reused if not volume.disk], (*inventory.copied, *inventory.on_disks))
         )
         own = {pod["metadata"]["name"] for member in inventory.members for pod in context.pods(member.ref(side)) if member.namespace == namespace}
         for pod in context.list(side, "Pod", namespace) if bound_again or copied else ():

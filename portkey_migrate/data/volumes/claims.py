@@ -20,10 +20,12 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import is_stateful_set
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Volume, escape_key, flatten, value_at
+from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.talos.existing_volumes import mount_point
 
 CLAIM, CLASS, POLICY = "PersistentVolumeClaim", "storageClassName", "spec.persistentVolumeReclaimPolicy"
 #: Fields of a claim that would give its copy a volume of K3s, or fill it with an old backup.
@@ -83,7 +85,7 @@ class MakeVolume(Step):
         spec = {key: value for key, value in original["spec"].items() if key not in _NOT_CARRIED}
         return {
             **flatten(spec, "spec"),
-            **_dynamic(original),
+            **(_on_disk(volume.disk, volume.path_on_disk, spec) if volume.disk else _dynamic(original)),
             POLICY: "Retain",
             "spec.claimRef.apiVersion": "v1",
             "spec.claimRef.kind": "PersistentVolumeClaim",
@@ -178,6 +180,13 @@ def _has_volumes(storage_class: str, context: Context) -> bool:
     if provisioners.get(storage_class) != "kubernetes.io/no-provisioner":
         return True
     return context.has_target and any(volume["spec"].get(CLASS) == storage_class for volume in context.list("target", "PersistentVolume"))
+
+
+def _on_disk(disk: DataDisk, folder: str, spec: Mapping[str, Any]) -> Fields:
+    """The path exists only while the disk is mounted, so no Pod starts without it. The kind stays: the kubelet applies `fsGroup` only to `local`."""
+    path, on_node = f"{mount_point(disk.uuid)}/{folder}", {"key": "kubernetes.io/hostname", "operator": "In", "values": [disk.target_node]}
+    source = {"spec.local.path": path} if "local" in spec else {"spec.hostPath.path": path, "spec.hostPath.type": "Directory"}
+    return {**source, "spec.nodeAffinity.required.nodeSelectorTerms": [{"matchExpressions": [on_node]}]}
 
 
 def _dynamic(original: Mapping[str, Any]) -> Fields:

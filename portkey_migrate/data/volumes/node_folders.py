@@ -1,4 +1,4 @@
-"""The folders of K3s' nodes in which an app keeps data without a claim (`hostPath`). Each becomes a volume that is copied to a claim on Talos.
+"""The folders of K3s' nodes in which an app keeps data without a claim (`hostPath`). Each becomes a claim on Talos: a copy, or a part of its disk.
 
 Talos has few writable folders, which is why a claim takes their place. On K3s the folder gets a claim too, through which it is copied like any other
 volume. The app itself keeps its `hostPath` there.
@@ -23,7 +23,7 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS, claims_of_pods
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Change, Fields, Observation, Plan, Ref, Volume, flatten, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet
-from portkey_migrate.core.model.ways import COPY, VolumeSettings
+from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings, way_of_folder
 from portkey_migrate.core.steps import Step
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
@@ -31,27 +31,31 @@ _LONGEST_NAME = 63
 
 
 def read_node_folders(app: App, workloads: Sequence[Workload], plan: Plan | None, ways: Ways, *, copies: bool) -> list[Volume]:
-    """A volume for each folder that the plan does not leave behind. Raises `Blocked` if one of them cannot be copied."""
-    left_behind, users = folders_left_behind(app, plan), dict[str, list[Workload]]()
+    """A volume for each folder that the plan does not leave behind. Raises `Blocked` if one of them cannot move."""
+    left_behind, users = folders_left_behind(app, plan), dict[tuple[str, str], list[Workload]]()
     for workload in workloads:
         for folder in data_folders(workload.pods):
             if folder not in left_behind:
-                users.setdefault(folder, []).append(workload)
-    return [_volume(app, folder, users[folder], ways, copies=copies) for folder in users]
+                # Claims in several namespaces can lead to one folder of a disk.
+                users.setdefault((folder, workload.namespace if way_of_folder(folder, app.volumes) == DISK else ""), []).append(workload)
+    return [_volume(app, folder, its_users, ways, copies=copies) for (folder, _), its_users in users.items()]
 
 
 def _volume(app: App, folder: str, users: Sequence[Workload], ways: Ways, *, copies: bool) -> Volume:
     uses, give_up = f"{users[0].name} uses the folder {folder} of its K3s node", f"leave-behind: [{folder}]"
-    if not copies:
+    way = way_of_folder(folder, app.volumes)
+    if way == COPY and not copies:
         refuse(app, f"{uses}, which its method does not copy", f"phases/apps.yaml: method: copy, or if the app does not need the files: {give_up}")
     names = {f"{workload.kind} {workload.namespace}/{workload.name}" for workload in users}
     nodes = {node for data in ways.node_folders if data.name == folder and data.user in names for node in data.machines}
     settings = app.volumes.get(folder, VolumeSettings())
-    if settings.way not in ("", COPY):
-        refuse(app, f"{uses}, so its way cannot be {settings.way}", f"phases/apps.yaml: volumes: {{{folder}: copy}}")
-    if obstacle := _obstacle(app, folder, users, nodes) or _other_user(folder, names, nodes, ways):
+    if settings.way not in ("", way):
+        refuse(app, f"{uses}, so its way cannot be {settings.way}", f"phases/apps.yaml: volumes: {{{folder}: {way}}}")
+    shared = _other_user(folder, names, nodes, ways) if way == COPY else ""
+    if obstacle := _obstacle(app, folder, users, nodes) or shared:
         fix = f"put the files into a claim or on a share, or if the app does not need them: phases/apps.yaml: {give_up}"
-        refuse(app, f"{uses}, which cannot be copied: {obstacle}", fix)
+        keep = f"if it is on a disk with only data: volumes: {{{folder}: disk}}. Otherwise " if obstacle == shared else ""
+        refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", keep + fix)
     namespace, claim = users[0].namespace, re.sub(r"[^a-z0-9]+", "-", f"{app.name}{folder}".lower())[-_LONGEST_NAME:].strip("-")
     return Volume(
         namespace=namespace,
@@ -59,7 +63,7 @@ def _volume(app: App, folder: str, users: Sequence[Workload], ways: Ways, *, cop
         volume=f"pm-folder-{namespace}-{claim}",
         size=settings.size or _SIZE,
         storage_class="",
-        way=COPY,
+        way=way,
         folder=folder,
         node=min(nodes),
         target_class=settings.storage_class,
@@ -95,10 +99,11 @@ class MakeFolderVolume(Step):
     """Creates a PersistentVolume on K3s for the folder. Deleting it deletes no file."""
 
     kind = "folder-volume"
-    name_format = "{kind}:source{folder}"
+    name_format = "{kind}:source{folder}{suffix}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
     folder: str
+    suffix: str = ""  # of its name, if the app has the folder in several namespaces
 
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolume", "", self._volume(context).volume)
@@ -115,7 +120,7 @@ class MakeFolderVolume(Step):
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
             "persistentVolumeReclaimPolicy": "Retain",
             "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": self.namespace, "name": volume.claim},
-            **_default_class(context),
+            **_storage_class(context, volume),
         }
         return {MADE_BY_FIELD: context.key, **flatten(spec, "spec")}
 
@@ -150,7 +155,7 @@ class MakeFolderClaim(MakeFolderVolume):
         self._refuse_foreign(observed, context)
         volume = self._volume(context)
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": volume.size}}, "volumeName": volume.volume}
-        return {MADE_BY_FIELD: context.key, **flatten({**spec, **_default_class(context)}, "spec")}
+        return {MADE_BY_FIELD: context.key, **flatten({**spec, **_storage_class(context, volume)}, "spec")}
 
     def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
         """Git can name the claim by now, and K3s' GitOps can have applied that."""
@@ -176,7 +181,9 @@ class MountClaims(TargetWorkloadStep):
         return {} if wanted == volumes else {path: wanted}
 
 
-def _default_class(context: Context) -> dict[str, str]:
+def _storage_class(context: Context, volume: Volume) -> dict[str, str]:
     """An export is restored on trial to a new claim of the same class, so it has to be one that creates volumes."""
+    if volume.disk:  # without a class, the claim would get the default one of Talos, and not bind
+        return {"storageClassName": "data-disk"}
     classes = [found["metadata"]["name"] for found in context.list("source", "StorageClass") if is_default_class(found)]
     return {"storageClassName": min(classes)} if classes else {}

@@ -5,7 +5,7 @@ After the bootstrap, the new cluster knows the machines. Before it, only the pla
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -15,7 +15,7 @@ from portkey_migrate.apps.nodes.k3s_servers import labels_of
 from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
-from portkey_migrate.core.model import Node, NodeInventory, Ref
+from portkey_migrate.core.model import AppInventory, Node, NodeInventory, Plan, Ref
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s import hardware
@@ -68,10 +68,20 @@ def survey(context: Context, node: Node, address: str) -> Hardware:
     except (Unreachable, Usage, Blocked) as error:
         return Hardware(unread=": ".join(filter(None, (error.what, error.why))))
     if not node.vm and context.plan is not None:
+        kept = [*_kept_folders(context, context.plan, node)]
+        found = replace(found, disks=tuple(replace(disk, is_kept=any(mount in kept for mount in disk.mounts)) for disk in found.disks))
         with suppress(Blocked):
             disks = install_disk.chosen(found, node, install_disk.own_install(node, context.plan.home))
             return replace(found, erased=tuple(disk.name for disk in disks))
     return found
+
+
+def _kept_folders(context: Context, plan: Plan, node: Node) -> Iterator[str]:
+    """The mount points of the data disks of a machine."""
+    for app in (app for app in plan.apps.values() if app.keeps_disks):
+        with suppress(Blocked):  # a refused app does not move, so `node-disk-has-no-data` keeps its machine
+            if isinstance(inventory := context.migration.expected(f"app/{app.name}"), AppInventory):
+                yield from (disk.mount for disk in inventory.disks if disk.node == node.name)
 
 
 def _inventory(context: Context, node: Node) -> NodeInventory | None:

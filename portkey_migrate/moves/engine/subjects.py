@@ -146,7 +146,8 @@ class Subjects:
 
         def connect() -> tuple[Mapping[str, System], Mapping[str, tuple[str, str]]]:
             systems, identity = self.connect()
-            return {name: system for name, system in systems.items() if name != "target"}, identity
+            has_disks = any(app.keeps_disks for app in self.plan.apps.values())  # the machines are connected only on first use
+            return {name: systems[name] for name in (*systems, *(["hosts"] if has_disks else [])) if name != "target"}, identity
 
         shares = self.new_context if self.new_context is not Context else sharing(all_namespaces=True)
         return replace(self, connect=cache(connect), new_context=shares)

@@ -20,7 +20,7 @@ from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.drained_pods import has_to_move
 from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import App, Node, Plan, value_at
+from portkey_migrate.core.model import App, Node, Plan, value_at, ways
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE
 from portkey_migrate.core.sizes import GIB, MIB
@@ -189,7 +189,7 @@ class Needs:
     def _app(self, app: App, data: Sequence[Data], copied: Sequence[Mount]) -> AppNeeds:
         if app.name in self.moved:
             return AppNeeds((), (), data)
-        needs = AppNeeds([*self._on_k3s(self.assignment.apps[app.name].workloads)], [*self._on_talos(app, copied)], data)
+        needs = AppNeeds([*self._on_k3s(self.assignment.apps[app.name].workloads)], [*self._on_talos(app, copied, data)], data)
         if app.name in self.prepared or self.plan.all_at_once is not None:
             return needs
         try:
@@ -199,16 +199,20 @@ class Needs:
         stand_in = len(relays) if app.called and not app.installed and not self.prepared else 0
         return needs._replace(relays=sum(relay.replicas for relay in relays), stand_in=stand_in, copies=len(copied))
 
-    def _on_talos(self, app: App, copied: Sequence[Mount]) -> Iterator[Pod]:
+    def _on_talos(self, app: App, copied: Sequence[Mount], data: Sequence[Data]) -> Iterator[Pod]:
         """A copy takes room on the machine of the first Pod that mounts it. A workload without a Pod still needs a machine."""
         local = (mount for mount in copied if getattr(app.volumes.get(mount.name), "storage_class", "") in ("", "local-path", "longhorn"))
         sizes = {mount.name: self.sizes.get(mount.name, quantity(mount.size) * self.counts_claims) for mount in local}
+        on_disks = [found for found in data if ways.way_of_folder(found.name, app.volumes) == ways.DISK]
         for workload in self.assignment.apps[app.name].workloads:
             pods = self._pods_of(workload)
             for pod in pods or self._templates(workload):
                 mounted = [*(f"{workload.namespace}/{claim}" for claim in claims_of(pod)), *data_folders(pod["spec"])]
                 requests = {**(requests_of(pod) if pods else {}), DISK: sum(sizes.pop(name, 0.0) for name in mounted)}
-                if app.usb or app.while_stopped:  # a person brings its device to a machine, which gets the labels with it
+                with_disks = (machine for found in on_disks if found.name in mounted for machine in found.machines)
+                if gets_disks := [{name} for old in with_disks if (name := old if self.plan.all_at_once else self.plan.node_names.get(old))]:
+                    yield Pod(workload, requests, _allowed(pod, self._talos_names).intersection(*gets_disks))
+                elif app.usb or app.while_stopped:  # a person brings its device to a machine, which gets the labels with it
                     yield Pod(workload, _common(requests), frozenset(app.usb[:1] or self._talos_nodes))
                 else:
                     yield Pod(workload, requests, self._machines_for(app.name, pod), is_apart=_avoids_its_like(pod))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from portkey_migrate.core.items import Check, Undo
+from portkey_migrate.core.items import Check, Question, Undo
 from portkey_migrate.core.model import Change
 from portkey_migrate.core.ports import System
 from portkey_migrate.core.steps import Step
@@ -44,7 +44,8 @@ def text(
             continue
         change = row.change or (item.manual_change(recorded_changes) if isinstance(item, Step) else None)
         if change is None:
-            lines += [f"{n}. {markdown(row.name)}: only `migrate` needs this step, there is no command", ""]
+            what = markdown(item.question) if isinstance(item, Question) else "only `migrate` needs this step, there is no command"
+            lines += [f"{n}. {markdown(row.name)}: {what}", ""]
             continue
         lines += [f"{n}. {markdown(f'{row.name}: {change.ref}')}", ""]
         for check in item.required_checks if isinstance(item, Undo) else ():

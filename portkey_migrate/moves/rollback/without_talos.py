@@ -21,6 +21,7 @@ from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
 
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import OperatorPrompt
@@ -41,7 +42,7 @@ def needs_machine(row: Row | NewRow, context: Context) -> bool:
     ref = _object(row, context)
     if ref is not None and ref.system == copies.SYSTEM:
         return "target" in copies.Pass.of(ref).sides(ref.kind)
-    return row.item.get("effect") in _OF_THE_MACHINE
+    return row.item.get("effect") in _OF_THE_MACHINE or (ref is not None and ref.kind == EXISTING_VOLUME)
 
 
 def needs_talos(row: Row | NewRow, context: Context) -> bool:

@@ -96,6 +96,10 @@ def is_disk(name: str, transport: str, size: int) -> bool:
     return size > 0 and transport != "iscsi" and not _NO_DISK.match(name)
 
 
+def is_needed_by_system(mount: str) -> bool:
+    return any(PurePosixPath(folder).is_relative_to(mount) for folder in _SYSTEM_FOLDERS)
+
+
 def is_boot_medium(file_system: str, label: str) -> bool:
     """Whether a volume shows that its disk is a USB stick with an ISO image."""
     return file_system == "iso9660" or label.startswith("TALOS_V") or label == "VTOYEFI"
@@ -127,7 +131,6 @@ def _disk(device: Object, mounted: Sequence[str], links: Sequence[str], *, root_
     volumes = [*_volumes(device)]
     file_systems = sorted({volume["fstype"] for volume in volumes if volume.get("fstype")})
     content = tuple(file_systems) or (("partitions",) if len(volumes) > 1 else ("unknown data",) if mounted else ())
-    is_needed = any(PurePosixPath(folder).is_relative_to(target) for folder in _SYSTEM_FOLDERS for target in mounted)
     return Disk(
         name=device["name"],
         size=int(device["size"]),
@@ -137,7 +140,7 @@ def _disk(device: Object, mounted: Sequence[str], links: Sequence[str], *, root_
         links=tuple(sorted(links)),
         content=content,
         mounts=tuple(target for target in mounted if not target.startswith(_OF_PODS)),
-        has_k3s=is_needed or (bool(content) and not root_is_known),
+        has_k3s=any(map(is_needed_by_system, mounted)) or (bool(content) and not root_is_known),
         has_talos=any(volume.get("partlabel") == "META" or volume.get("label") == "EPHEMERAL" for volume in volumes),
     )
 

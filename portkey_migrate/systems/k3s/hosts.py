@@ -8,6 +8,7 @@ A machine is the namespace of its objects: `metal2@192.168.0.13`.
 | kind | name | a change |
 |---|---|---|
 | `Unit` | a systemd unit, such as `k3s.service` | `enabled` (starts at boot), `active`, `restarts` (systemd starts it again when it ends) |
+| `Mount` | the UUID of a file system and its mount point | `mounted`, `top` and `linked`, as in `mounts.py` |
 | `Database` | a transition's key | created: K3s' database was moved aside under this name, and the next start joins through another server |
 | `EtcdSnapshot` | a transition's key | created |
 | `SnapshotCopy` | a transition's key | created: the snapshot was copied to the operator's machine |
@@ -32,6 +33,7 @@ from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused,
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.ports import CommandResult, RunCommand
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_line
+from portkey_migrate.systems.k3s import mounts
 from portkey_migrate.systems.k3s.k3s_service import DATA_DIR, DROP_IN, K3sService, checked_path, read_service, show_units
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 
@@ -117,6 +119,8 @@ class Hosts:
         match ref.kind:
             case "Unit":
                 return Observation(self._units(machine, [_checked_name(ref.name)]).get(ref.name))
+            case "Mount":
+                return Observation(mounts.parse(self._output(machine, mounts.read(ref))))
             case "Database":
                 there = f"db.{ref.name}" in self._output(machine, _list_databases(self._server(machine))).splitlines()
                 return Observation({"aside": True}, uid=ref.name) if there else Observation(None)
@@ -166,7 +170,7 @@ class Hosts:
         if (change.ref.kind, change.call) == ("EtcdSnapshot", "create"):
             line = _snapshot_command(self._server(machine), f"save --name {_checked_name(change.ref.name)}")
         else:
-            line = command(change)
+            line = mounts.command(change) if change.ref.kind == "Mount" else command(change)
         ran = self._run(machine, line, token, _WRITE)
         if ran.code in _NO_REPLY:
             raise NoReply(f"{change.ref}: {_last_line(ran)}")
@@ -181,6 +185,8 @@ class Hosts:
                 lines = [command(change), f"systemctl status {change.ref.name}"]
             case "Database":
                 lines = [command(change), _list_databases(_sent_service(change))]
+            case "Mount":
+                lines = [mounts.command(change)]
             case _:  # a snapshot is kept, so no rollback has a command for it
                 lines = []
         return [self._by_hand(machine, line) for line in lines]

@@ -54,7 +54,10 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
             f"{used} of {node.name} has Talos already, so the Talos ISO would halt",
             why=f"save what you need from it, then run on {node.name}: {erase}",
         )
-    found = named(hardware.disks, node, own)
+    is_named = bool(node.install_disk or own)
+    found = named([disk for disk in hardware.disks if is_named or not disk.is_kept], node, own)
+    if kept := next((disk for disk in found if disk.is_kept), None):
+        raise Blocked(f"Talos would erase {kept} of {node.name}, which an app keeps as its data disk", why=_advice(hardware.disks, node))
     use_link = f"in machine.install of {node.config}, remove `diskSelector`, and set `disk` to the disk's link in {_BY_ID}"
     if len(found) > 1:
         raise Blocked(f"the diskSelector of {node.name} could match {_listed(found)}", why=use_link)

@@ -84,9 +84,12 @@ class K3sHost:
     def stop(self):
         """Switches the machine off."""
         self.systemd.shut_down()
-        self.machine.stop("sshd")
+        self.stop_logins()
         # The network namespace outlives the machine, and the rules of kube-proxy would still lead requests to Pods that are gone.
         run(*self.machine.enter, "iptables-restore", input="*nat\nCOMMIT\n*filter\nCOMMIT\n")
+
+    def stop_logins(self):
+        self.machine.stop("sshd")
         if self._server is not None:
             self._server.shutdown()
             self._server.server_close()

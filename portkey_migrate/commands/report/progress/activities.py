@@ -25,7 +25,7 @@ _STEPS = (
     ("Connect the clusters", "Disconnect the clusters", "entrance-namespace entrance-authority entrance-secret entrance-service entrance-deployment"),
     ("Connect the clusters", "Disconnect the clusters", "entrance-detour"),
     ("Let it call other apps", "Remove the stand-ins", "stand-in stand-in-copy stand-in-namespace"),
-    ("Create its objects on Talos", "Delete its objects on Talos", "object secret labelled-secret staged-sync"),
+    ("Create its objects on Talos", "Delete its objects on Talos", "object secret labelled-secret staged-sync link-top-folder"),
     ("Create its objects on Talos", "Delete its objects on Talos", "retain volume claim empty-claim missing-claim folder-volume folder-claim"),
     ("Start the relays", "Remove the relays", "relay relay-secret relay-policy to-service to-policy follower-service sender-service"),
     ("Update the relays", "", "renew update start-new-pods"),
@@ -43,6 +43,8 @@ _STEPS = (
     ("", "Switch users to K3s", "close-to"),
     ("Give the images their tags", "", "unpin-images"),
     ("Carry the settings back", "", "carry-setting"),
+    ("Unmount the data disk", "", "unmount-on-k3s unmount-on-talos"),
+    ("Mount the data disk", "", "mount-on-k3s mount-on-talos"),
     ("Map the USB device", "Remove the USB device", "map-usb-device"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),

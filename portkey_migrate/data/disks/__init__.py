@@ -1,0 +1,1 @@
+"""Disks with only data, which Talos mounts again: no file of them is copied."""

@@ -1,0 +1,113 @@
+"""Asks the machines of K3s on which disks the volumes with the way `disk` are, and refuses a disk that cannot move safely."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import PurePosixPath
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.reading import refuse
+from portkey_migrate.apps.nodes.k3s_servers import address_of, machine_of
+from portkey_migrate.apps.nodes.machine_data import MachineData
+from portkey_migrate.apps.storage.nfs import overlap
+from portkey_migrate.apps.storage.ways import local_path
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import App, Volume, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.model.ways import DISK
+from portkey_migrate.core.text import listed
+from portkey_migrate.systems.k3s.hardware import is_needed_by_system
+from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.k3s.mounts import Location, locate
+from portkey_migrate.systems.talos.existing_volumes import FILE_SYSTEMS
+
+_MINUTES_TO_CARRY = 15
+_COPY_IT = "give it the way `copy` in phases/apps.yaml"
+#: Labels and annotations of a PersistentVolume that would get the path and the node of K3s again on Talos. Flux leaves such a volume out.
+_DEPLOYED = {"meta.helm.sh/release-name", "argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance"}
+
+
+def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, context: Context) -> list[Volume]:
+    """The volumes, each with its disk if it has the way `disk`."""
+    found = [_with_disk(app, volume, assignment, context) if volume.way == DISK else volume for volume in volumes]
+    for disk in dict.fromkeys(volume.disk for volume in found if volume.disk and app.strategy == ROLLING):
+        if others := sorted(set(_other_users(app, disk, found, assignment))):
+            fix = "in phases/apps.yaml, make one app of all its users with `select`, and give all volumes on it the way `disk`"
+            refuse(app, f"{disk} would be taken from {listed(others)}", fix)
+    return found
+
+
+def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Context) -> Volume:
+    bound = assignment.objects.get(ObjectKey("PersistentVolume", "", volume.volume)) or {}
+    nodes = {volume.node} if volume.folder else MachineData(assignment.index).machines_with(bound)
+    if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
+        refuse(app, f"claim {volume.namespace}/{volume.claim} is no folder of one machine, so its way cannot be {DISK}", _COPY_IT)
+    if _DEPLOYED & {key for part in ("labels", "annotations") for key in value_at(bound, f"metadata.{part}") or ()}:
+        fix = "take it out of the chart or the Application without deleting it, and remove their labels and annotations from it"
+        refuse(app, f"Helm or Argo CD would give PersistentVolume {volume.volume} the path of K3s again on Talos", fix)
+    (node,) = nodes
+    machine = machine_of(context, node)
+    target = _target(app, node, context) if app.strategy == ROLLING else machine
+    place = read_location(app, machine, folder, context)
+    inside = LINK_TO_TOP if place.path == place.mount else str(PurePosixPath(place.path).relative_to(place.mount))
+    return replace(volume, disk=DataDisk(place.uuid, machine, place.mount, place.top, target), path_on_disk=inside)
+
+
+def _target(app: App, node: str, context: Context) -> str:
+    """The machine to which the disks of a node are carried. Its address is empty while Talos does not have it."""
+    joined = {found["metadata"]["name"]: address_of(found) for found in context.list("target", "Node")} if context.has_target else {}
+    names, planned = (context.plan.node_names, context.plan.nodes) if context.plan is not None else ({}, {})
+    possible = sorted({*joined, *planned} - {node})
+    if node not in names and len(possible) > 1:
+        fix = f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}"
+        refuse(app, f"the plan does not say to which machine of Talos the disk of {node} is carried", fix)
+    name = names.get(node) or "".join(possible)
+    return f"{name}@{joined.get(name, '')}"
+
+
+def read_location(app: App, machine: str, folder: str, context: Context) -> Location:
+    """Raises `Blocked` unless the folder is on a disk that can move."""
+    where = f"{folder} of {machine.partition('@')[0]}"
+    try:
+        place = Location.parse(hosts_of(context).output(machine, locate(folder)))
+    except Unreachable as error:
+        refuse(app, f"the disk with {where} is not known: {error.what}: {error.why}", error.hint)
+    for obstacle, fix in _obstacles(app, place):
+        refuse(app, f"{where} cannot move with its disk: {obstacle}", fix)
+    return place
+
+
+def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str]]:
+    options = set(place.options.split(","))
+    if is_needed_by_system(place.mount):
+        yield f"it is on {place.mount}, which the system needs", f"mount its disk, or {_COPY_IT}"
+    if place.file_system not in FILE_SYSTEMS or not place.uuid:
+        yield f"it is on {place.file_system}, and Talos finds only {' and '.join(FILE_SYSTEMS)} by a UUID", _COPY_IT
+    if place.device_type not in ("disk", "part", "loop") or place.root != "/":
+        yield f"{place.mount} is no whole disk or partition ({place.device_type if place.root == '/' else 'bind mount'})", _COPY_IT
+    if place.other_mounts:
+        yield f"the disk also has {place.other_mounts}", f"unmount that and remove it from /etc/fstab, or {_COPY_IT}"
+    if place.clones:
+        yield f"{place.clones} has the same UUID, and Talos could mount either", "disconnect the other disk, or give it a new UUID"
+    if app.strategy == ROLLING and (options.isdisjoint(("nofail", "noauto")) or "x-systemd.automount" in options):
+        fix = f"in /etc/fstab, give {place.mount} the option nofail, and not x-systemd.automount"
+        yield f"the machine has to start without it, and /etc/fstab has {place.options or 'no entry'} for it", fix
+    if app.strategy == ROLLING and app.outage < _MINUTES_TO_CARRY * 60:
+        yield "the limit for the downtime leaves no time to carry it", f"phases/apps.yaml: outage: {_MINUTES_TO_CARRY}m, or more"
+
+
+def _other_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment: Assignment) -> Iterator[str]:
+    """Also the app's own volumes that are copied: a rollback begins to copy them back while the disk is still away."""
+    workloads = [f"{key.kind} {key.namespace}/{key.name}" for key in assignment.apps[app.name].workloads]
+    own = {(volume.folder, workload) for volume in volumes if volume.disk for workload in workloads}
+    own |= {(f"{volume.namespace}/{volume.claim}", "") for volume in volumes if volume.disk}
+    for data in MachineData(assignment.index).on_machines():
+        bound = assignment.objects.get(ObjectKey("PersistentVolume", "", data.volume)) or {}
+        folder = data.name if data.user else "" if value_at(bound, MADE_BY_FIELD) else local_path(bound)
+        if folder and disk.node in data.machines and overlap(f":{folder}", f":{disk.mount}") and (data.name, data.user) not in own:
+            yield data.what

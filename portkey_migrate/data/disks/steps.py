@@ -1,0 +1,166 @@
+"""Takes a disk from one cluster and gives it to the other (facts/talos#a-disk-with-data).
+
+A person and a restart mount disks too. So a rollback does not undo what was sent: it has steps of its own, which say where the disk has to be.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.nodes.placement import Place
+from portkey_migrate.apps.workloads.admission import running_spec, starting_members
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Change, Fields, Observation, Ref
+from portkey_migrate.core.model.hardware import DataDisk
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.data.disks.discovery import read_location
+from portkey_migrate.systems.talos.api import talos_of
+from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
+
+_TOP_ON_TALOS = "0:0 755"
+_CASE = "test_data_disks.py::test_app_moves_with_its_disk_and_starts_with_no_other"
+_SOURCES = "facts/talos#a-disk-with-data"
+
+
+def _on_k3s(disk: DataDisk) -> Ref:
+    return Ref("hosts", "Mount", disk.machine, f"{disk.uuid}{disk.mount}")
+
+
+def _on_talos(disk: DataDisk) -> Ref:
+    return Ref("talos", EXISTING_VOLUME, disk.target_address, disk.uuid)
+
+
+class LinkTopFolder(Step):
+    """Creates `LINK_TO_TOP` on the disk."""
+
+    kind = "link-top-folder"
+    name_format = "{kind}:{disk.node}{disk.mount}"
+    shared = True
+    disk: DataDisk
+
+    def ref(self, context: Context) -> Ref:
+        return _on_k3s(self.disk)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"linked": True}
+
+
+class UnmountOnK3s(Step):
+    """Unmounts the disk. Linux refuses that while a program of the machine uses it."""
+
+    kind = "unmount-on-k3s"
+    name_format = "{kind}:{disk.node}{disk.mount}"
+    undoes_nothing = overrides_others = True
+    disk: DataDisk
+
+    def ref(self, context: Context) -> Ref:
+        return _on_k3s(self.disk)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"mounted": False}
+
+
+class MountOnK3s(UnmountOnK3s):
+    """Mounts the disk where it was, and gives its top folder the owner and the mode that Talos has reset."""
+
+    kind = "mount-on-k3s"
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"mounted": True, "top": self.disk.top}
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any(step(self.disk).name in recorded_changes for step in (UnmountOnK3s, MountOnTalos))
+
+    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change:
+        return Change(_on_k3s(self.disk), {"mounted": False}, {"mounted": True, "top": self.disk.top})
+
+
+class MountOnTalos(Step):
+    """Adds the disk to the configuration of its new machine, which mounts it as soon as it is connected."""
+
+    kind = "mount-on-talos"
+    name_format = "{kind}:{disk.node}{disk.mount}"
+    undoes_nothing = True
+    disk: DataDisk
+
+    def ref(self, context: Context) -> Ref:
+        return _on_talos(self.disk)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return {"exists": True}
+
+
+class UnmountOnTalos(MountOnTalos):
+    """Removes the disk from that configuration, and waits until it is unmounted."""
+
+    kind = "unmount-on-talos"
+
+    def desired(self, observed: Observation, context: Context) -> None:
+        return None
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if talos_of(context).is_mounted(self.disk.target_address, self.disk.uuid):
+            return not_yet(f"{self.disk.target_node} has not unmounted {self.disk}", change.ref, "the disk")
+        return super().verify(change, context)
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return MountOnTalos(self.disk).name in recorded_changes
+
+    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change:
+        return Change(_on_talos(self.disk), {}, None)
+
+
+# ---- checks ----
+
+
+@check(real_case=_CASE, reads=("hosts", "talos"), sources=_SOURCES)
+def data_disks_can_move(context: Context) -> CheckResult:
+    """Each data disk is as it was recorded. Talos answers on the machine to which it is carried, and the app can run there."""
+    assert context.app is not None  # noqa: S101 (only the recipes of apps have this check)
+    disks, again = inventory_of(context).disks, f"migrate rollback app {context.app.name} --to planned"
+    for disk in disks:
+        place = read_location(context.app, disk.machine, disk.mount, context)
+        if (place.uuid, place.top) != (disk.uuid, disk.top):
+            return block(f"{disk} has another UUID, owner or mode than at the preparation", again)
+        if disk.is_carried and (obstacle := _obstacle_on_talos(context, disk)):
+            return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", f"correct that, or `node-names` in the plan after: {again}")
+    notes = [f"You carry {disk} to {disk.target_node} meanwhile, which adds to the downtime." for disk in disks if disk.is_carried]
+    if changed := ", ".join(f"{disk.mount} (now {disk.top})" for disk in disks if disk.top != _TOP_ON_TALOS):
+        reset = f"Talos gives the top folder of {changed} to root with mode 755, so only root can create files directly in it"
+        return warn(reset, "let the app write only to folders below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})
+    return ok("Talos can mount each disk", **({FOR_THE_QUESTION: " ".join(notes)} if notes else {}))
+
+
+def _obstacle_on_talos(context: Context, disk: DataDisk) -> str:
+    node = context.get(Ref("target", "Node", "", disk.target_node)).object
+    if node is None or not disk.target_address:
+        return "Talos has no such node"
+    if context.exists(_on_talos(disk)):
+        return "its configuration has this disk already"
+    claims = {volume.claim for volume in inventory_of(context).on_disks if volume.disk == disk}
+    pods = ({"spec": running_spec(member, context.get(member.ref("target")).object)} for member in starting_members(context))
+    reasons = (Place.of(node, ()).why_not(pod) for pod in pods if claims & claims_of(pod))
+    return next((f"the app cannot run there ({reason})" for reason in reasons if reason), "")
+
+
+@check(real_case=_CASE, reads=("hosts",), sources=_SOURCES)
+def data_disks_have_left_k3s(context: Context) -> CheckResult:
+    """No process on the machines of K3s has a data disk of the app mounted, also not in a container."""
+    for disk in inventory_of(context).disks:
+        if user := (context.get(_on_k3s(disk)).object or {}).get("user"):
+            return not_yet(f"{disk} is still mounted for process {user}", _on_k3s(disk), "the disk")
+    return ok("each disk is unmounted")
+
+
+@check(real_case=_CASE, reads=("hosts", "talos"), sources=_SOURCES)
+def data_disks_are_mounted(context: Context) -> CheckResult:
+    """The machine on which the app starts has mounted each of its data disks: the file system with the recorded UUID."""
+    for disk in inventory_of(context).disks:
+        if context.rolling_back and not (context.get(_on_k3s(disk)).object or {}).get("mounted"):
+            return block(f"{disk} is not mounted", f"on {disk.node}, mount UUID={disk.uuid} at {disk.mount}")
+        if not context.rolling_back and not talos_of(context).is_mounted(disk.target_address, disk.uuid):
+            return not_yet(f"{disk.target_node} has not mounted the disk with the UUID {disk.uuid}", _on_talos(disk), "the disk")
+    return ok("each disk is mounted")

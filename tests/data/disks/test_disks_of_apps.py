@@ -1,0 +1,179 @@
+"""Which disks can move, and the order in which a move and a rollback mount them. tests/e2e/test_data_disks.py runs the commands."""
+
+import shlex
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import yaml
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.files import app_entry
+from portkey_migrate.commands.inspection.folders import refusals
+from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.session.recovery.from_snapshots import find_snapshot_set
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Refused
+from portkey_migrate.core.items import Question
+from portkey_migrate.core.migration import NothingBegun
+from portkey_migrate.core.model import Node, Observation, Selector
+from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
+from portkey_migrate.core.model.ways import VolumeSettings
+from portkey_migrate.core.recipes import applicable
+from portkey_migrate.data.disks.steps import data_disks_are_mounted, data_disks_can_move, data_disks_have_left_k3s
+from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
+from portkey_migrate.machines.talos import discovery
+from portkey_migrate.moves import methods, stored_items
+from portkey_migrate.moves.inventory import read_inventory
+from portkey_migrate.moves.order.needs import Needs
+from portkey_migrate.moves.rollback.without_talos import waits_for_talos
+from portkey_migrate.systems.k3s.mounts import Location
+from tests.support.fake_cluster import FakeCluster
+from tests.support.manifests import assigned, claim, manifest, of_release, plan, workload
+
+UUID = "0b9c6a0e-4f3d-4f0b-9d59-6a1e0c7f2b22"
+PLACE = Location("", "/mnt/disk", "ext4", "/", UUID, "part", "0:0 755", "defaults,nofail", "", "")
+ON_DISK = VolumeSettings("disk")
+OBJECTS = [
+    *yaml.safe_load_all((Path(__file__).parent / "media-disk-in-the-machine.yaml").read_text()),
+    manifest("Node//strong", {}, labels={"kubernetes.io/hostname": "strong"}, status={"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]}),
+]
+NODES = {name: Node(name, 0, "worker") for name in ("strong", "small", "tiny")}
+PLAYER = {"outage": 900, "volumes": {"/mnt/disk": ON_DISK}}
+FETCHER = workload("Deployment/fetcher/fetcher", pods={"volumes": [{"name": "films", "hostPath": {"path": "/mnt/disk/films"}}]})
+
+
+def player(more=(), place=PLACE, node_names=(("strong", "small"),), **settings):
+    """The context of the app, with its inventory."""
+    whole = replace(plan({"player": PLAYER | settings}), nodes=NODES, node_names=dict(node_names))
+    hosts = SimpleNamespace(place=place)
+    hosts.output = lambda _, line: "\n".join(hosts.place._replace(path=shlex.split(line.partition(")")[0])[-1])) + "\n"
+    systems = {"source": FakeCluster([*OBJECTS, *more]), "hosts": hosts}
+    context = Context("app/player", "", None, systems, None, None, migration=NothingBegun(), app=whole.apps["player"], plan=whole)
+    context.inventory = read_inventory(context.app, context, methods.METHODS[context.app.method].guarantee.data)
+    context.migration.expected = context.migration.recorded = lambda _: context.inventory
+    return context
+
+
+def recipes(context):
+    method = methods.method_for("copy", context.app.strategy)
+    forward = [item for items in method.forward(context.app, context.inventory).values() for item in items]
+    return forward, method.back(context.app, context.inventory)["prepared"]
+
+
+def test_init_asks_about_the_outermost_folder_and_says_that_a_copy_is_refused():
+    home = Home("home", "UTC", Contents.of(ClusterObjects.from_manifests(OBJECTS)))
+    assert yaml.safe_load("\n".join(app_entry(home, home.apps[0])))["player"]["volumes"] == {"/mnt/disk": {"way": {"decide": ["copy", "disk"]}}}
+    (refusal,) = refusals(home)
+    assert refusal.startswith("player is refused with the way `copy`: player uses the folder /mnt/disk/films")
+
+
+def test_folders_inside_each_other_move_with_one_disk():
+    inventory = player().inventory
+    assert [volume.claim for volume in inventory.copied] == ["library"]
+    assert [volume.path_on_disk for volume in inventory.on_disks] == ["films", ".portkey-migrate-disk/top"]
+    assert [(disk.uuid, disk.node, disk.target_node) for disk in inventory.disks] == [(UUID, "strong", "small")]
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ({"place": PLACE._replace(mount="/")}, "it is on /, which the system needs"),
+        ({"place": PLACE._replace(file_system="vfat")}, "Talos finds only ext4 and xfs"),
+        ({"place": PLACE._replace(device_type="lvm")}, "no whole disk or partition .lvm"),
+        ({"place": PLACE._replace(root="/media")}, "bind mount"),
+        ({"place": PLACE._replace(other_mounts="/boot")}, "the disk also has /boot"),
+        ({"place": PLACE._replace(clones="/dev/sdc1")}, "/dev/sdc1 has the same UUID"),
+        ({"place": PLACE._replace(options="defaults")}, "has to start without it"),
+        ({"place": PLACE._replace(options="nofail,x-systemd.automount")}, "has to start without it"),
+        ({"place": PLACE._replace(clones="\nWelcome")}, "is not known"),
+        ({"outage": 300}, "no time to carry it"),
+        ({"node_names": ()}, "to which machine of Talos"),
+        ({"method": "singleton"}, "its method keeps no data"),
+        ({"more": [FETCHER]}, "would be taken from /mnt/disk/films of Deployment fetcher/fetcher"),
+        ({"more": claim("other", "music", local={"path": "/mnt/disk/music"})}, "would be taken from claim other/music"),
+        ({"method": "handover", "volumes": {"/mnt/disk": ON_DISK, "player/library": ON_DISK}}, "is no folder of one machine"),
+        ({"volumes": {"/mnt/disk": ON_DISK, "/mnt/disc": ON_DISK}}, "the plan names the volume /mnt/disc"),
+    ],
+)
+def test_refusal_before_anything_changes(change, reason):
+    with pytest.raises(Blocked, match=reason):
+        player(**change)
+
+
+def test_local_volume_moves_with_its_disk_unless_a_chart_defines_it():
+    more = [workload("Deployment/player/radio", claims=["music"]), *claim("player", "music", local={"path": "/mnt/disk/music"})]
+    volumes = {"/mnt/disk": ON_DISK, "player/music": ON_DISK}
+    assert data_on_machines_is_in_the_plan(player(more, volumes=volumes)).verdict == "ok"
+    more[-1]["metadata"] |= of_release("player", "radio")
+    with pytest.raises(Blocked, match="the path of K3s again"):
+        player(more, volumes=volumes)
+
+
+def test_one_app_can_have_a_folder_in_two_namespaces():
+    forward, _ = recipes(player([FETCHER], select=(Selector("player"), Selector("fetcher"))))
+    assert len({item.name for item in forward if item.name.startswith("folder-claim")}) == 3
+
+
+def test_disk_stays_in_its_machine_for_several_apps_if_everything_moves_at_once():
+    forward, back = recipes(player([FETCHER], PLACE._replace(options="defaults"), strategy=ALL_AT_ONCE))
+    items = [item for item in (*forward, *back) if "mount-on" in item.name]
+    assert [(item.kind, item.disk.target) for item in items] == [("mount-on-talos", "strong@192.0.2.1"), ("mount-on-k3s", "strong@192.0.2.1")]
+
+
+@pytest.mark.parametrize("strategy", [ROLLING, ALL_AT_ONCE])
+def test_each_start_needs_the_mounted_disk(strategy):
+    forward, back = recipes(player(strategy=strategy))
+    starts = [item for item in forward if stored_items.effect_of(item) == "starts:target"]
+    starts += [item for item in back if stored_items.effect_of(item) in ("starts:source", "allows-starts:source")]
+    assert ["data-disks-are-mounted" in item.required_checks for item in starts] == [True] * 3
+
+
+@pytest.mark.parametrize(
+    ("last", "expected"),
+    [
+        ("source-is-quiet", []),
+        ("unmount-on-k3s", ["question", "mount-on-k3s"]),
+        ("mount-on-talos", ["unmount-on-talos", "question", "mount-on-k3s"]),
+    ],
+)
+def test_rollback_fetches_the_disk_from_as_far_as_it_has_come(last, expected):
+    context = player()
+    forward, back = recipes(context)
+    names = [item.name for item in forward]
+    begun = dict.fromkeys(names[: [name.partition(":")[0] for name in names].index(last) + 1])
+    of_disks = [item for item in back if "mount-on" in item.name or isinstance(item, Question)]
+    assert [item.name.partition(":")[0] for item in applicable(of_disks, begun, switchover_attempted=False)] == expected
+    assert [waits_for_talos(NewRow(item.name, stored_items.to_data(item)), context) for item in of_disks] == [True, False, False]
+
+
+def test_checks_fail_for_another_disk_and_for_a_container_that_keeps_it():
+    context = player(strategy=ALL_AT_ONCE)
+    hosts = context.systems["hosts"]
+    assert data_disks_can_move(context).verdict == "ok"
+    hosts.place, hosts.read = PLACE._replace(uuid="other"), lambda _: Observation({"mounted": False, "user": "7 (exporter)"})
+    context.systems["talos"] = SimpleNamespace(is_mounted=lambda *_: False)
+    assert not any(check(context).passes for check in (data_disks_can_move, data_disks_have_left_k3s, data_disks_are_mounted))
+    assert not data_disks_are_mounted(replace(context, rolling_back=True)).passes
+
+
+@pytest.mark.parametrize(("install_disk", "erased"), [("", ("/dev/sda",)), ("/dev/sdb", ())])
+def test_talos_is_never_installed_on_a_data_disk(monkeypatch, install_disk, erased):
+    disks = Disk("/dev/sda", 1, serial="A", mounts=("/",), has_k3s=True), Disk("/dev/sdb", 9, serial="B", content=("ext4",), mounts=("/mnt/disk",))
+    monkeypatch.setattr(discovery.hardware, "read", lambda *_: Hardware(disks))
+    assert discovery.survey(player(strategy=ALL_AT_ONCE), replace(NODES["strong"], install_disk=install_disk), "192.0.2.1").erased == erased
+
+
+def test_order_puts_the_app_on_the_machine_that_gets_its_disk():
+    (pod,) = Needs(assigned(OBJECTS, {"player": PLAYER}), player().plan).apps["player"].on_talos
+    assert pod.machines == {"small"}
+
+
+def test_snapshots_are_not_restored_after_a_move_has_begun_with_a_disk():
+    context = player()
+    with pytest.raises(Refused, match="the disk /mnt/disk of strong"):
+        find_snapshot_set(SimpleNamespace(plan=replace(context.plan, nodes={})), context)

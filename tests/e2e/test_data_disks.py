@@ -1,0 +1,134 @@
+"""A disk with data is carried to Talos and back. `test_talos_vm.py` shows the mount by real Talos."""
+
+import json
+from contextlib import ExitStack, closing
+
+import pytest
+
+from tests.e2e.operating import PLAN_NAME
+from tests.e2e.site.data_disks import HostWithDisks, LoopDisk, TalosWithDisks
+from tests.e2e.site.waiting import wait_for
+
+MOUNT, URL = "/var/mnt/disk", "http://player.home.arpa/"
+FILES = {"films/first.mkv": "a film", "music/first.ogg": "a song"}
+
+
+class Player:
+    """The app, its disk, another disk with the same folders, and the person who carries them."""
+
+    def __init__(self, case, folder, stack):
+        self.case = case
+        self.disk, self.other = (stack.enter_context(closing(LoopDisk(folder / name, FILES))) for name in ("disk", "other"))
+        self.attic, self.cellar = HostWithDisks(case.source.machine), TalosWithDisks(case.target.machine, folder / "cellar")
+        self.attic.start()
+        stack.callback(self.attic.remove)
+        self.disk.connect(self.attic)
+        self.attic.run(f"mkdir -p {MOUNT} && mount {self.disk.device} {MOUNT} && chown 1000:1000 {MOUNT} && chmod 775 {MOUNT}")
+        case.deploy("player.yaml")
+        self.files = self.files_on(case.source)
+
+    def plan(self):
+        case = self.case
+        output = case.migrate("init --source-context attic --target-context cellar")
+        apps = case.folder / "phases" / "apps.yaml"
+        apps.write_text(apps.read_text().replace("{ decide: [copy, disk] }", "disk"))
+        case.edit("apps.yaml", {"apps": {"player": {"soak": "1s", "outage": "20m"}}})
+        case.edit("migration.yaml", {"target": {"talos": "v1.12.6"}})
+        case.edit(case.settings, {"hosts": {"ssh": self.attic.ssh("admin"), "sudo": True}, "talos": {"talosctl": self.cellar.talosctl}})
+        case.migrate(f"pin --replace --confirm {PLAN_NAME}")
+        return output
+
+    def set_fstab(self, options):
+        self.attic.path("/etc/fstab").write_text(f"UUID={self.disk.uuid} {MOUNT} ext4 {options} 0 2\n")
+
+    def files_on(self, cluster):
+        """The device and the inode of files, as the app sees them. A copy has others."""
+        files = ("/films/first.mkv", "/music/first.ogg", "/disk/films/first.mkv")
+        (pod,) = self.pods(cluster)
+        program = f"import os; print([(os.stat(file)[1:3], open(file).read()) for file in {files}])"
+        return cluster.kubectl("exec", "--namespace=player", pod, "--", "python3", "-c", program)
+
+    def pods(self, cluster):
+        names = (pod["metadata"]["name"] for pod in cluster.get("/api/v1/namespaces/player/pods")["items"])
+        return [name for name in names if name.startswith("player-")]
+
+    def do(self, command, status=0, **brings):
+        """`brings`: the disk that the person connects to each machine."""
+
+        def answer(question):
+            for name, disk in brings.items():
+                if f"does {name} run?" in " ".join(question.split())[-60:]:
+                    assert self.pods(self.case.source) + self.pods(self.case.target) == []
+                    assert all(f"{self.disk.device} " not in machine.run("cat /proc/mounts") for machine in (self.attic, self.cellar))
+                    self.disk.connect(None)
+                    self.other.connect(None)
+                    disk.connect(getattr(self, name))
+            return PLAN_NAME if question.rstrip().endswith("confirm:") else "y"
+
+        return self.case.migrate(command, status=status, answer=answer)
+
+
+@pytest.fixture
+def player(case, tmp_path):
+    with ExitStack() as stack:
+        yield Player(case, tmp_path, stack)
+
+
+def test_app_moves_with_its_disk_and_starts_with_no_other(case, player):
+    assert "player is refused with the way `copy`" in player.plan()
+    for stage in (needs_nofail, other_disk_on_talos, moves, other_disk_on_k3s, returns, moves, finishes, restart_without_the_disk):
+        stage(case, player)
+
+
+def needs_nofail(case, player):
+    player.set_fstab("defaults")
+    assert "the option nofail" in case.migrate("advance app player -y", status=3)
+    player.set_fstab("noatime,nofail")
+    assert "only root can create files" in case.migrate("advance app player --to prepared -y")
+
+
+def other_disk_on_talos(case, player):
+    output = player.do("advance app player --to protected", None, cellar=player.other, attic=player.disk)
+    assert f"cellar has not mounted the disk with the UUID {player.disk.uuid}" in output
+    assert (case.served_by(URL), player.files_on(case.source), [*player.cellar.documents.iterdir()]) == ("attic", player.files, [])
+
+
+def moves(case, player):
+    player.do("advance app player --to protected", cellar=player.disk)
+    assert (case.served_by(URL), player.files_on(case.target)) == ("cellar", player.files)
+
+
+def other_disk_on_k3s(case, player):
+    assert f"unable to resolve 'UUID={player.disk.uuid}'" in player.do("rollback app player", 7, attic=player.other)
+    player.attic.run(f"mount {player.other.device} {MOUNT}")
+    player.disk.connect(player.attic)
+    assert f"another disk is mounted at {MOUNT}" in player.do("rollback app player", 7)
+    assert player.pods(case.source) == []
+    player.attic.run(f"umount {MOUNT}")
+
+
+def returns(case, player):
+    player.do("rollback app player --to planned")
+    assert (case.served_by(URL), player.files_on(case.source)) == ("attic", player.files)
+    assert player.attic.run(f"stat -c %u:%g:%a {MOUNT}; ls -A {MOUNT}").split() == ["1000:1000:775", "films", "ids", "lost+found", "music"]
+    assert "noatime" in player.attic.run(f"findmnt {MOUNT}")
+
+
+def finishes(case, player):
+    player.do("advance app player --to committed")
+    assert case.faults() == []
+    case.stop_users()
+    case.site.set_addresses({"player.home.arpa"}, case.target.machine.address)
+    assert "ExistingVolumeConfig" in player.do("finish")
+    assert player.files_on(case.target) == player.files
+
+
+def restart_without_the_disk(case, player):
+    """Talos keeps the empty mount point. Not even the claim for the top folder leads there."""
+    at = f"/var/mnt/{player.disk.uuid}"
+    case.target.kubectl("scale", "--namespace=player", "deployment/player", "--replicas=0")
+    wait_for("the end of the app", lambda: not player.pods(case.target))
+    player.cellar.run(f"umount {at}")
+    case.target.kubectl("scale", "--namespace=player", "deployment/player", "--replicas=1")
+    wait_for("the kubelet's refusal", lambda: "/top is not a directory" in json.dumps(case.target.get("/api/v1/namespaces/player/events")))
+    assert player.cellar.run(f"ls -A {at}") == ""

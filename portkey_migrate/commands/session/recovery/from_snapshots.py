@@ -14,6 +14,7 @@ from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, NoReturn
 
+from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Interrupted, Locked, MigrateError, NeedsOperator, Refused, UnfinishedMove
 from portkey_migrate.core.items import Check, Question, Undo
 from portkey_migrate.core.model import AppInventory, Inventory, Plan
@@ -38,7 +39,6 @@ from portkey_migrate.moves.triggers.restore import Restored, RestoreVms, ReturnM
 from portkey_migrate.systems.proxmox import proxmox_of
 
 if TYPE_CHECKING:
-    from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.subjects import Subjects
 
@@ -69,6 +69,8 @@ def state_before(subjects: Subjects, subject: Subject, transition_id: int) -> st
 def find_snapshot_set(subjects: Subjects, context: Context) -> SnapshotSet:
     """The newest set that is complete. Raises `Refused` if there is none, or if not all machines can be stopped."""
     _refuse_machines_outside(subjects.plan, context)
+    for disk in (disk for inventory in begun_apps(context) for disk in inventory.disks):
+        _refuse(f"a move has begun with {disk}", "The restored K3s would start its app without that disk, or reset the disk")
     if lacking := missing_privileges(_PRIVILEGES, proxmox_of(context).privileges()):
         raise Refused(f"the token of Proxmox may not: {', '.join(lacking)}", hint="migrate roles")
     tasks = [task for task in subjects.journal.subjects() if task.method == proxmox_snapshots.VM_SNAPSHOTS_TASK.name and task.state == "done"]

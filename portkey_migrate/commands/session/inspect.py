@@ -20,6 +20,7 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import example, installs
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import app_entry, files
+from portkey_migrate.commands.inspection.folders import refusals
 from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.phases import TALOS_RUNS
@@ -167,7 +168,7 @@ def _read(name: str, connections: Connections) -> Home:
 
 
 def _warnings(home: Home) -> list[str]:
-    return [*warnings(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home)]
+    return [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *installs.doubts(home)]
 
 
 def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:

@@ -9,9 +9,10 @@ from __future__ import annotations
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
+from portkey_migrate.core.model.hardware import LINK_TO_TOP
 from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, KeepSender, MakeEmptyClaim, MakeMissingClaim
-from portkey_migrate.data.disks.recipe import link_top_folders
+from portkey_migrate.data.disks.steps import LinkTopFolder, MountOnK3s, MountOnTalos, UnmountOnK3s, UnmountOnTalos
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
 from portkey_migrate.data.volumes.ceph import Blocklist, RestorePoint
@@ -25,12 +26,12 @@ from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 
 def prepare_source(inventory: AppInventory) -> list[Item]:
     """Protects the data on K3s from being deleted with its claim, and gives each folder of a node a claim."""
-    return [*_retain(inventory), *_folder_claims(inventory), *link_top_folders(inventory)]
+    return [*_retain(inventory), *_folder_claims(inventory)]
 
 
 def release_source(inventory: AppInventory) -> list[Item]:
     """Undoes `prepare_source`."""
-    return [*undo(link_top_folders(inventory)), *undo(_folder_claims(inventory)), *undo(_retain(inventory), only_if=("volume-is-in-use",))]
+    return [*undo(_folder_claims(inventory)), *undo(_retain(inventory), only_if=("volume-is-in-use",))]
 
 
 def _retain(inventory: AppInventory) -> list[Item]:
@@ -39,7 +40,8 @@ def _retain(inventory: AppInventory) -> list[Item]:
 
 def _folder_claims(inventory: AppInventory) -> list[Item]:
     places = ((volume.namespace, volume.folder, f"@{volume.namespace}" if volume.disk and volume.qualified else "") for volume in inventory.folders)
-    return [step(*place) for place in places for step in (MakeFolderVolume, MakeFolderClaim)]
+    links = dict.fromkeys(LinkTopFolder(volume.disk) for volume in inventory.volumes if volume.disk and volume.path_on_disk == LINK_TO_TOP)
+    return [*(step(*place) for place in places for step in (MakeFolderVolume, MakeFolderClaim)), *links]
 
 
 def create_claims(inventory: AppInventory) -> list[Item]:
@@ -135,8 +137,9 @@ def keep_senders(inventory: AppInventory) -> list[Item]:
 
 
 def hand_over(inventory: AppInventory, sender: Side) -> list[Item]:
-    """While the app is stopped on both clusters: a snapshot of each RBD image, and the last pass of each copy."""
-    return [*_restore_points(inventory, "t0" if sender == "source" else "rb"), *copy(inventory, sender, LAST)]
+    """While the app is stopped on both clusters: a snapshot of each RBD image, the last pass of each copy, and the disks."""
+    disks = bring_disks(inventory, "target" if sender == "source" else "source")
+    return [*_restore_points(inventory, "t0" if sender == "source" else "rb"), *copy(inventory, sender, LAST), *disks]
 
 
 def _restore_points(inventory: AppInventory, tag: str) -> list[Item]:
@@ -151,6 +154,31 @@ def stop_copies(inventory: AppInventory, *names: str) -> list[Item]:
 def end_copies(inventory: AppInventory, *names: str, sender: Side = "source") -> list[Item]:
     """Removes the Pods of the copies on both clusters. It waits for them, so it belongs after the downtime."""
     return [EndCopy(volume.namespace, volume.claim, sender, name, volume.qualified) for name in names for volume in inventory.copied]
+
+
+# ---- data disks ----
+
+_CARRY = "Connect {0} (UUID {0.uuid}) to {1}, unless it is there. Is it connected, and does {1} run?"
+
+
+def check_disks(inventory: AppInventory) -> list[Item]:
+    return [Check("data-disks-can-move")] if inventory.disks else []
+
+
+def has_disks(inventory: AppInventory) -> tuple[str, ...]:
+    """The check before each attempt to start the app, on either cluster."""
+    return ("data-disks-are-mounted",) if inventory.disks else ()
+
+
+def bring_disks(inventory: AppInventory, side: Side) -> list[Item]:
+    """Mounts the disks on a side. K3s is asked again after the answer: a machine that has restarted with a disk has mounted it."""
+    carried = [disk for disk in inventory.disks if disk.target_node != disk.node]
+    if side == "source":
+        questions = (Question(_CARRY.format(disk, disk.node), follows=UnmountOnK3s(disk).name) for disk in carried)
+        return [*map(UnmountOnTalos, carried), *questions, *map(MountOnK3s, inventory.disks)]
+    have_left = [Check("data-disks-have-left-k3s")] if carried else []
+    questions = (Question(_CARRY.format(disk, disk.target_node)) for disk in carried)
+    return [*map(UnmountOnK3s, carried), *have_left, *questions, *have_left, *map(MountOnTalos, inventory.disks), *map(Check, has_disks(inventory))]
 
 
 # ---- exports ----

@@ -76,7 +76,7 @@ def player(case, tmp_path):
 
 def test_app_moves_with_its_disk_and_starts_with_no_other(case, player):
     assert "player is refused with the way `copy`" in player.plan()
-    for stage in (needs_nofail, other_disk_on_talos, moves, other_disk_on_k3s, returns, moves, finishes, restart_without_the_disk):
+    for stage in (needs_nofail, still_in_use, other_disk_on_talos, moves, other_disk_on_k3s, returns, moves, finishes, restart_without_the_disk):
         stage(case, player)
 
 
@@ -85,11 +85,23 @@ def needs_nofail(case, player):
     assert "the option nofail" in case.migrate("advance app player -y", status=3)
     player.set_fstab("noatime,nofail")
     assert "only root can create files" in case.migrate("advance app player --to prepared -y")
+    player.attic.run(f"chmod 770 {MOUNT}")
+    assert "data-disks-can-move: the disk /var/mnt/disk of attic has another" in player.do("advance app player --to protected", None)
+    player.attic.run(f"chmod 775 {MOUNT}")
+
+
+def still_in_use(case, player):
+    """A process with mounts of its own keeps the disk, as a container does. Until it has ended, nobody is asked to carry the disk away."""
+    holder = player.attic.run("unshare --mount sleep 900 </dev/null >/dev/null 2>&1 & echo $!").strip()
+    output = player.do("advance app player --to protected", None)
+    player.attic.run(f"kill {holder}")
+    assert f"data-disks-have-left-k3s: the disk {MOUNT} of attic is still mounted for process {holder} (sleep)" in output
+    assert ("does cellar run?" in output, case.served_by(URL)) == (False, "attic")
 
 
 def other_disk_on_talos(case, player):
     output = player.do("advance app player --to protected", None, cellar=player.other, attic=player.disk)
-    assert f"cellar has not mounted the disk with the UUID {player.disk.uuid}" in output
+    assert f"data-disks-are-mounted: cellar has not mounted the disk with the UUID {player.disk.uuid}" in output
     assert (case.served_by(URL), player.files_on(case.source), [*player.cellar.documents.iterdir()]) == ("attic", player.files, [])
 
 

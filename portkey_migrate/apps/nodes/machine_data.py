@@ -145,9 +145,6 @@ class MachineData:
                 what = f"volume {name}{place}" + (f", whose claim {claim} was deleted" if reference else "")
                 yield Data(VOLUMES, name, what, machines, name, replicas=replicas)
 
-    def machines_with(self, volume: Object) -> frozenset[str]:
-        return self._place_of(volume)[1]
-
     def _place_of(self, volume: Object) -> tuple[str, frozenset[str]]:
         """How a PersistentVolume is stored, and on which machines of K3s."""
         driver = str(value_at(volume, "spec.csi.driver") or "")

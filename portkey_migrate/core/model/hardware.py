@@ -42,26 +42,16 @@ class DataDisk:
     """A disk with only data, which Talos mounts again."""
 
     uuid: str  # of its file system
-    machine: str  # NAME@ADDRESS of the machine of K3s that has it
+    node: str  # the machine of K3s that has it
+    address: str
     mount: str  # where it is mounted there
     top: str  # owner, group and mode of its top folder, as `1000:1000 775`
-    target: str  # NAME@ADDRESS of the machine of Talos that gets it
+    target_node: str  # the machine of Talos that gets it
+    target_address: str  # "": Talos does not have that machine yet
 
     @property
-    def node(self) -> str:
-        return self.machine.partition("@")[0]
-
-    @property
-    def target_node(self) -> str:
-        return self.target.partition("@")[0]
-
-    @property
-    def target_address(self) -> str:
-        return self.target.partition("@")[2]
-
-    @property
-    def is_carried(self) -> bool:
-        return self.target != self.machine
+    def machine(self) -> str:
+        return f"{self.node}@{self.address}"
 
     def __str__(self) -> str:
         return f"the disk {self.mount} of {self.node}"

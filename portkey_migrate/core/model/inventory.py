@@ -315,11 +315,6 @@ class AppInventory:
         return tuple(volume for volume in self.volumes if volume.folder)
 
     @property
-    def on_disks(self) -> tuple[Volume, ...]:
-        """The volumes that move with their disk."""
-        return tuple(volume for volume in self.volumes if volume.disk)
-
-    @property
     def disks(self) -> tuple[DataDisk, ...]:
         return tuple(dict.fromkeys(volume.disk for volume in self.volumes if volume.disk))
 

@@ -8,7 +8,7 @@ from pathlib import PurePosixPath
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.nodes.k3s_servers import address_of, machine_of
+from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.apps.nodes.machine_data import MachineData
 from portkey_migrate.apps.storage.nfs import overlap
 from portkey_migrate.apps.storage.ways import local_path
@@ -43,31 +43,31 @@ def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, cont
 
 
 def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Context) -> Volume:
-    bound = assignment.objects.get(ObjectKey("PersistentVolume", "", volume.volume)) or {}
-    nodes = {volume.node} if volume.folder else MachineData(assignment.index).machines_with(bound)
+    bound, on_machines = assignment.objects.get(ObjectKey("PersistentVolume", "", volume.volume)) or {}, MachineData(assignment.index).on_machines()
+    nodes = {volume.node} if volume.folder else {machine for data in on_machines if data.volume == volume.volume for machine in data.machines}
     if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
         refuse(app, f"claim {volume.namespace}/{volume.claim} is no folder of one machine, so its way cannot be {DISK}", _COPY_IT)
     if _DEPLOYED & {key for part in ("labels", "annotations") for key in value_at(bound, f"metadata.{part}") or ()}:
         fix = "take it out of the chart or the Application without deleting it, and remove their labels and annotations from it"
         refuse(app, f"Helm or Argo CD would give PersistentVolume {volume.volume} the path of K3s again on Talos", fix)
     (node,) = nodes
-    machine = machine_of(context, node)
-    target = _target(app, node, context) if app.strategy == ROLLING else machine
-    place = read_location(app, machine, folder, context)
+    address = address_of(assignment.objects.get(ObjectKey("Node", "", node)))
+    target = _target(app, node, context) if app.strategy == ROLLING else (node, address)
+    place = read_location(app, f"{node}@{address}", folder, context)
     inside = LINK_TO_TOP if place.path == place.mount else str(PurePosixPath(place.path).relative_to(place.mount))
-    return replace(volume, disk=DataDisk(place.uuid, machine, place.mount, place.top, target), path_on_disk=inside)
+    return replace(volume, disk=DataDisk(place.uuid, node, address, place.mount, place.top, *target), path_on_disk=inside)
 
 
-def _target(app: App, node: str, context: Context) -> str:
-    """The machine to which the disks of a node are carried. Its address is empty while Talos does not have it."""
+def _target(app: App, node: str, context: Context) -> tuple[str, str]:
+    """The name and the address of the machine to which the disks of a node are carried."""
     joined = {found["metadata"]["name"]: address_of(found) for found in context.list("target", "Node")} if context.has_target else {}
     names, planned = (context.plan.node_names, context.plan.nodes) if context.plan is not None else ({}, {})
     possible = sorted({*joined, *planned} - {node})
-    if node not in names and len(possible) > 1:
+    if names.get(node) == node or (node not in names and len(possible) > 1):
         fix = f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}"
         refuse(app, f"the plan does not say to which machine of Talos the disk of {node} is carried", fix)
     name = names.get(node) or "".join(possible)
-    return f"{name}@{joined.get(name, '')}"
+    return name, joined.get(name, "")
 
 
 def read_location(app: App, machine: str, folder: str, context: Context) -> Location:

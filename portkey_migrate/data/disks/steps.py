@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data.disks.discovery import read_location
 from portkey_migrate.systems.talos.api import talos_of
@@ -33,25 +34,7 @@ def _on_talos(disk: DataDisk) -> Ref:
     return Ref("talos", EXISTING_VOLUME, disk.target_address, disk.uuid)
 
 
-class LinkTopFolder(Step):
-    """Creates `LINK_TO_TOP` on the disk."""
-
-    kind = "link-top-folder"
-    name_format = "{kind}:{disk.node}{disk.mount}"
-    shared = True
-    disk: DataDisk
-
-    def ref(self, context: Context) -> Ref:
-        return _on_k3s(self.disk)
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {"linked": True}
-
-
-class UnmountOnK3s(Step):
-    """Unmounts the disk. Linux refuses that while a program of the machine uses it."""
-
-    kind = "unmount-on-k3s"
+class _DiskStep(Step):
     name_format = "{kind}:{disk.node}{disk.mount}"
     undoes_nothing = overrides_others = True
     disk: DataDisk
@@ -59,11 +42,28 @@ class UnmountOnK3s(Step):
     def ref(self, context: Context) -> Ref:
         return _on_k3s(self.disk)
 
+
+class LinkTopFolder(_DiskStep):
+    """Creates `LINK_TO_TOP` on the disk."""
+
+    kind = "link-top-folder"
+    shared = True
+    undoes_nothing = False
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {"linked": True}
+
+
+class UnmountOnK3s(_DiskStep):
+    """Unmounts the disk. Linux refuses that while a program of the machine uses it."""
+
+    kind = "unmount-on-k3s"
+
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"mounted": False}
 
 
-class MountOnK3s(UnmountOnK3s):
+class MountOnK3s(_DiskStep):
     """Mounts the disk where it was, and gives its top folder the owner and the mode that Talos has reset."""
 
     kind = "mount-on-k3s"
@@ -78,13 +78,10 @@ class MountOnK3s(UnmountOnK3s):
         return Change(_on_k3s(self.disk), {"mounted": False}, {"mounted": True, "top": self.disk.top})
 
 
-class MountOnTalos(Step):
+class MountOnTalos(_DiskStep):
     """Adds the disk to the configuration of its new machine, which mounts it as soon as it is connected."""
 
     kind = "mount-on-talos"
-    name_format = "{kind}:{disk.node}{disk.mount}"
-    undoes_nothing = True
-    disk: DataDisk
 
     def ref(self, context: Context) -> Ref:
         return _on_talos(self.disk)
@@ -125,9 +122,9 @@ def data_disks_can_move(context: Context) -> CheckResult:
         place = read_location(context.app, disk.machine, disk.mount, context)
         if (place.uuid, place.top) != (disk.uuid, disk.top):
             return block(f"{disk} has another UUID, owner or mode than at the preparation", again)
-        if disk.is_carried and (obstacle := _obstacle_on_talos(context, disk)):
+        if context.app.strategy == ROLLING and (obstacle := _obstacle_on_talos(context, disk)):
             return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", f"correct that, or `node-names` in the plan after: {again}")
-    notes = [f"You carry {disk} to {disk.target_node} meanwhile, which adds to the downtime." for disk in disks if disk.is_carried]
+    notes = [f"You carry {disk} to {disk.target_node} meanwhile, which adds to the downtime." for disk in disks if disk.target_node != disk.node]
     if changed := ", ".join(f"{disk.mount} (now {disk.top})" for disk in disks if disk.top != _TOP_ON_TALOS):
         reset = f"Talos gives the top folder of {changed} to root with mode 755, so only root can create files directly in it"
         return warn(reset, "let the app write only to folders below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})
@@ -140,7 +137,7 @@ def _obstacle_on_talos(context: Context, disk: DataDisk) -> str:
         return "Talos has no such node"
     if context.exists(_on_talos(disk)):
         return "its configuration has this disk already"
-    claims = {volume.claim for volume in inventory_of(context).on_disks if volume.disk == disk}
+    claims = {volume.claim for volume in inventory_of(context).volumes if volume.disk == disk}
     pods = ({"spec": running_spec(member, context.get(member.ref("target")).object)} for member in starting_members(context))
     reasons = (Place.of(node, ()).why_not(pod) for pod in pods if claims & claims_of(pod))
     return next((f"the app cannot run there ({reason})" for reason in reasons if reason), "")

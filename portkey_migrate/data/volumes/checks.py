@@ -19,10 +19,11 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_word
+from portkey_migrate.data.volumes.claims import POLICY
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
 from portkey_migrate.systems.ceph import ceph_of
 
-_POLICY = "spec.persistentVolumeReclaimPolicy"
+_RETAIN = """-p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'"""
 
 
 def _with_claims(context: Context) -> list[Volume]:
@@ -42,22 +43,12 @@ def _pv(context: Context, side: str, volume: Volume) -> Mapping[str, Any] | None
 @check(data=SAME_VOLUME, scenario="reclaim-delete", when="between", sources="facts/kubernetes#reclaim-policy")
 def volume_is_retained(context: Context) -> CheckResult:
     """Each PersistentVolume of the app has the reclaim policy Retain, so deleting a claim does not delete the image."""
-    not_retained = []
-    for volume in inventory_of(context).reused:
-        for side in ("source", "target"):
-            policy = value_at(_pv(context, side, volume) or {}, _POLICY)
-            if policy != "Retain":
-                not_retained.append((side, volume.volume, policy))
-    values = {
-        "value": ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained) or "Retain",
-        "threshold": "Retain",
-        "cluster": "both",
-    }
-    if not_retained:
-        side, name, policy = not_retained[0]
-        patch = (
-            f'kubectl --context {shell_word(side.upper())} patch pv/{shell_word(name)} -p \'{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}\''
-        )
+    volumes = product(inventory_of(context).reused, ("source", "target"))
+    not_retained = [(side, volume.volume, policy) for volume, side in volumes if (policy := value_at(_pv(context, side, volume), POLICY)) != "Retain"]
+    found = ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained)
+    values = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
+    for side, name, policy in not_retained:
+        patch = f"kubectl --context {side.upper()} patch pv/{shell_word(name)} {_RETAIN}"
         return block(f"the reclaim policy of PersistentVolume {name} on the {side} is {policy or 'not known: it does not exist'}", patch, **values)
     return ok("the reclaim policy is Retain on both clusters", **values)
 
@@ -76,9 +67,9 @@ def target_claim_leaves_its_volume(context: Context) -> CheckResult:
         claim = context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         name = str(value_at(claim or {}, "spec.volumeName") or volume.volume)
         persistent_volume = context.get(Ref("target", "PersistentVolume", "", name)).object
-        policy = value_at(persistent_volume or {}, _POLICY)
+        policy = value_at(persistent_volume or {}, POLICY)
         if persistent_volume is not None and policy != "Retain":
-            patch = f'kubectl --context TARGET patch pv {shell_word(name)} -p \'{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}\''
+            patch = f"kubectl --context TARGET patch pv {shell_word(name)} {_RETAIN}"
             why = f"PersistentVolume {name} on the target has the reclaim policy {policy}: deleting its claim would also delete the source's image"
             return block(why, patch, value=policy, threshold="Retain", cluster="target")
     return ok("the reclaim policy on the target is Retain", value="Retain", threshold="Retain", cluster="target")
@@ -253,11 +244,7 @@ def _monitors(context: Context, side: str) -> set[str]:
 def csi_secrets_are_there(context: Context) -> CheckResult:
     """The Secrets that the CSI driver needs to mount the volumes exist on the target."""
     names = sorted({name for volume in inventory_of(context).reused for name in volume.csi_secrets})
-    missing = []
-    for name in names:
-        namespace, _, secret = name.partition("/")
-        if context.get(Ref("target", "Secret", namespace, secret)).object is None:
-            missing.append(name)
+    missing = [name for name in names if not context.exists(Ref("target", "Secret", *name.split("/")))]
     values = {"value": len(names) - len(missing), "threshold": len(names), "cluster": "target"}
     if missing:
         fix = "create them with Rook's import-external-cluster.sh" if _on_ceph(context) else "create them on Talos as they are on K3s"
@@ -288,10 +275,9 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
 def _foreign_pods(context: Context, reused: Sequence[Volume]) -> Iterator[str]:
     inventory = inventory_of(context)
     for side, namespace in product(context.sides, inventory.namespaces):
-        bound_again, copied = (
-            {volume.claim for volume in volumes if volume.namespace == namespace and f"{namespace}/{volume.claim}" in inventory.own_claims}
-            for volumes in ([volume for volume in reused if not volume.disk], (*inventory.copied, *inventory.on_disks))
-        )
+        volumes = [volume for volume in inventory.volumes if volume.namespace == namespace and f"{namespace}/{volume.claim}" in inventory.own_claims]
+        bound_again = {volume.claim for volume in volumes if volume in reused and not volume.disk}
+        copied = {volume.claim for volume in volumes if volume in inventory.copied or volume.disk}  # a copy names a disk's claim to find its node
         own = {pod["metadata"]["name"] for member in inventory.members for pod in context.pods(member.ref(side)) if member.namespace == namespace}
         for pod in context.list(side, "Pod", namespace) if bound_again or copied else ():
             name, mounted = pod["metadata"]["name"], claims_of(pod) & (bound_again if saves_files(pod, inventory) else bound_again | copied)

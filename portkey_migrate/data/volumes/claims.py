@@ -62,7 +62,25 @@ class Retain(Step):
         return (replace(change.inverse, uid=context.get(change.ref).uid),)
 
 
-class MakeVolume(Step):
+class ReservedVolume(Step):
+    """Creates a retained PersistentVolume for one claim, and waits until that can bind."""
+
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+
+    def reserved_for(self, volume: Volume, context: Context) -> Fields:
+        claim = {"apiVersion": "v1", "kind": CLAIM, "namespace": volume.namespace, "name": volume.claim}
+        return {POLICY: "Retain", **flatten(claim, "spec.claimRef"), MADE_BY_FIELD: context.key}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        observed = context.get(change.ref)
+        if change.after is None or change.compare(observed) != "after":
+            return super().verify(change, context)
+        if (phase := value_at(observed.object, "status.phase")) in ("Available", "Bound"):
+            return ok(phase, phase=phase)
+        return not_yet(f"phase {phase}", watch=replace(change.ref, name=""), waits_for="the binder to see the volume")
+
+
+class MakeVolume(ReservedVolume):
     """Copies the source's PersistentVolume to the target and reserves it for the app's claim.
 
     It stays a dynamically provisioned volume, since a static one cannot be resized or have snapshots (facts/ceph#copy-the-dynamic-volume).
@@ -71,7 +89,6 @@ class MakeVolume(Step):
     kind = "volume"
     name_format = "volume:target/{claim}"
     shared = True
-    verbs = ("get", "create", "delete")
     claim: str  # its `Volume.label`
 
     def ref(self, context: Context) -> Ref:
@@ -83,28 +100,8 @@ class MakeVolume(Step):
         if original is None:
             raise Blocked(f"PersistentVolume {volume.volume} is not on the source", check="volume-is-retained")
         spec = {key: value for key, value in original["spec"].items() if key not in _NOT_CARRIED}
-        return {
-            **flatten(spec, "spec"),
-            **(_on_disk(volume.disk, volume.path_on_disk, spec) if volume.disk else _dynamic(original)),
-            POLICY: "Retain",
-            "spec.claimRef.apiVersion": "v1",
-            "spec.claimRef.kind": "PersistentVolumeClaim",
-            "spec.claimRef.namespace": volume.namespace,
-            "spec.claimRef.name": volume.claim,
-            MADE_BY_FIELD: context.key,
-        }
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        observed = context.get(change.ref)
-        if change.after is None or change.compare(observed) != "after":
-            return super().verify(change, context)
-        phase = value_at(observed.object, "status.phase")
-        watch = Ref("target", "PersistentVolume", "", "")
-        return (
-            ok(f"{phase}", phase=phase)
-            if phase in ("Available", "Bound")
-            else not_yet(f"phase {phase}", watch=watch, waits_for="the binder to see the volume")
-        )
+        own = _on_disk(volume.disk, volume.path_on_disk, spec) if volume.disk else _annotations(original, *_PROVISIONED)
+        return {**flatten(spec, "spec"), **own, **self.reserved_for(volume, context)}
 
 
 class MakeClaim(Step):
@@ -128,21 +125,18 @@ class MakeClaim(Step):
         original = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         if original is None:
             raise Blocked(f"claim {volume.namespace}/{volume.claim} is not on the source", check="claim-is-bound")
-        return {**flatten(original["spec"], "spec"), "spec.volumeName": volume.volume, **_protected(original), MADE_BY_FIELD: context.key}
+        protection = _annotations(original, "argocd.argoproj.io/sync-options")  # these can keep Argo CD from pruning it
+        return {**flatten(original["spec"], "spec"), "spec.volumeName": volume.volume, **protection, MADE_BY_FIELD: context.key}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        observed = context.get(change.ref)
+        observed, watch = context.get(change.ref), replace(change.ref, name="")
         if change.after is None or change.compare(observed) != "after":
             return super().verify(change, context)
-        watch = Ref("target", "PersistentVolumeClaim", change.ref.namespace, "")
         if value_at(observed.object, "status.phase") != "Bound":
             return not_yet(f"phase {value_at(observed.object, 'status.phase')}", watch=watch, waits_for="the binder to bind the claim")
         holder = context.get(Ref("target", "PersistentVolume", "", str(value_at(observed.object, "spec.volumeName")))).object
-        return (
-            ok("bound to its own volume")
-            if value_at(holder, "spec.claimRef.uid") == observed.uid
-            else not_yet("the volume is bound to another claim", watch=watch)
-        )
+        is_own = value_at(holder, "spec.claimRef.uid") == observed.uid
+        return ok("bound to its own volume") if is_own else not_yet("the volume is bound to another claim", watch=watch)
 
 
 def spec_of_copy(original: Mapping[str, Any], volume: Volume, context: Context) -> dict[str, Any]:
@@ -189,17 +183,9 @@ def _on_disk(disk: DataDisk, folder: str, spec: Mapping[str, Any]) -> Fields:
     return {**source, "spec.nodeAffinity.required.nodeSelectorTerms": [{"matchExpressions": [on_node]}]}
 
 
-def _dynamic(original: Mapping[str, Any]) -> Fields:
-    """The annotations that make it a dynamically provisioned volume."""
+def _annotations(original: Mapping[str, Any], *prefixes: str) -> Fields:
     annotations = original["metadata"].get("annotations", {}).items()
-    return {f"metadata.annotations.{escape_key(key)}": value for key, value in annotations if key.startswith(_PROVISIONED)}
-
-
-def _protected(original: Mapping[str, Any]) -> Fields:
-    """The claim's sync options, which can protect it from being pruned by Argo CD."""
-    key = "argocd.argoproj.io/sync-options"
-    value = original["metadata"].get("annotations", {}).get(key)
-    return {"metadata.annotations.argocd\\.argoproj\\.io/sync-options": value} if value else {}
+    return {f"metadata.annotations.{escape_key(key)}": value for key, value in annotations if key.startswith(prefixes)}
 
 
 # ---- checks ----

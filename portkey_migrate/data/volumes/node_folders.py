@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import ClassVar
 
 from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind, single_files
@@ -22,9 +21,8 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import WORKLOADS, claims_of_pods
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Change, Fields, Observation, Plan, Ref, Volume, flatten, value_at
-from portkey_migrate.core.model.results import CheckResult, not_yet
 from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings, way_of_folder
-from portkey_migrate.core.steps import Step
+from portkey_migrate.data.volumes.claims import ReservedVolume
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
 _LONGEST_NAME = 63
@@ -95,12 +93,11 @@ def _other_user(folder: str, names: set[str], nodes: set[str], ways: Ways) -> st
 # ---- steps ----
 
 
-class MakeFolderVolume(Step):
+class MakeFolderVolume(ReservedVolume):
     """Creates a PersistentVolume on K3s for the folder. Deleting it deletes no file."""
 
     kind = "folder-volume"
     name_format = "{kind}:source{folder}{suffix}"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
     folder: str
     suffix: str = ""  # of its name, if the app has the folder in several namespaces
@@ -118,19 +115,9 @@ class MakeFolderVolume(Step):
             "capacity": {"storage": volume.size},
             "hostPath": {"path": self.folder, "type": "Directory"},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
-            "persistentVolumeReclaimPolicy": "Retain",
-            "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": self.namespace, "name": volume.claim},
             **_storage_class(context, volume),
         }
-        return {MADE_BY_FIELD: context.key, **flatten(spec, "spec")}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        """A claim binds at once only to a volume that is available already (facts/kubernetes#volume-before-claim)."""
-        result = super().verify(change, context)
-        phase = value_at(context.get(change.ref).object, "status.phase")
-        if change.after is None or not result.passes or phase in ("Available", "Bound"):
-            return result
-        return not_yet(f"phase {phase}", watch=Ref("source", change.ref.kind, change.ref.namespace, ""), waits_for="the binder")
+        return {**flatten(spec, "spec"), **self.reserved_for(volume, context)}
 
     def _volume(self, context: Context) -> Volume:
         for volume in context.inventory.folders if context.inventory is not None else ():

@@ -147,7 +147,7 @@ def _copied_volumes(inventories: Iterable[Inventory | None]) -> Iterator[str]:
     """The PersistentVolumes whose files are copied, exported or on a data disk. For the others, Talos uses the same storage as K3s."""
     for inventory in inventories:
         if isinstance(inventory, AppInventory):
-            yield from (volume.volume for volume in (*inventory.copied, *inventory.on_disks))
+            yield from (volume.volume for volume in inventory.volumes if volume.disk or volume in inventory.copied)
             yield from (volume for cluster in inventory.replicated for volume in cluster.volumes)
 
 

@@ -211,7 +211,7 @@ class Needs:
                 requests = {**(requests_of(pod) if pods else {}), DISK: sum(sizes.pop(name, 0.0) for name in mounted)}
                 with_disks = (machine for found in on_disks if found.name in mounted for machine in found.machines)
                 if gets_disks := [{name} for old in with_disks if (name := old if self.plan.all_at_once else self.plan.node_names.get(old))]:
-                    yield Pod(workload, requests, _allowed(pod, self._talos_names).intersection(*gets_disks))
+                    yield Pod(workload, requests, self._machines_for(app.name, pod).intersection(*gets_disks))
                 elif app.usb or app.while_stopped:  # a person brings its device to a machine, which gets the labels with it
                     yield Pod(workload, _common(requests), frozenset(app.usb[:1] or self._talos_nodes))
                 else:

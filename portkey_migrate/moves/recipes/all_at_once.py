@@ -21,7 +21,6 @@ from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data import recipe as volumes
-from portkey_migrate.data.disks import recipe as disks
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
@@ -109,7 +108,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     is_counted = bool(inventory.databases or app.count)
     return {
         "prepared": [
-            *disks.check(inventory),
+            *volumes.check_disks(inventory),
             *_prepare_fence(inventory),
             *volumes.prepare_source(inventory),
             *back_up(inventory),
@@ -120,7 +119,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *source.gitops.pause(inventory),
             *source.gitops.check_paused(),
             *map(Check, keeps_claims(inventory)),
-            *disks.check(inventory),
+            *volumes.check_disks(inventory),
             *count_and_dump(app, inventory),
             *close_fence("source", always_fenced(inventory)),
             *scale("source", inventory, up=False),
@@ -129,7 +128,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         ],
         "transferred": [*volumes.export(inventory, "last"), *snapshot_of_files(app, inventory)],
         "started": [
-            *disks.to_talos(inventory),
+            *volumes.bring_disks(inventory, "target"),
             *by_hand(app, "talos"),
             *([MapUsbDevice(*app.usb)] if app.usb else []),
             *map(MakeNamespace, inventory.target_namespaces),
@@ -146,7 +145,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *addresses.without_source(inventory),
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
-            *scale("target", inventory, up=True, required_checks=disks.are_mounted(inventory), switchover=True),
+            *scale("target", inventory, up=True, required_checks=volumes.has_disks(inventory), switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
         "routed": [Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
@@ -175,8 +174,8 @@ def back(app: App, inventory: AppInventory) -> Recipe:
     source, _ = platforms.clusters_of(inventory.platforms)
     return {
         "prepared": [
-            *disks.to_k3s(inventory),
-            *undo(close_fence("source", always_fenced(inventory)), required_checks=(*SOURCE_HAS_ENDED, *disks.are_mounted(inventory))),
+            *volumes.bring_disks(inventory, "source"),
+            *undo(close_fence("source", always_fenced(inventory)), required_checks=(*SOURCE_HAS_ENDED, *volumes.has_disks(inventory))),
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory, other_has_ended=True),
             *start_source(inventory),

@@ -20,7 +20,6 @@ from portkey_migrate.core.text import as_in_a_plan
 from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
-from portkey_migrate.data.disks import recipe as disks
 from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.recipes import arrival
@@ -38,7 +37,7 @@ def _start_target(inventory: AppInventory) -> list[Scale | Suspend]:
     # Users and callers on Talos reach the app as soon as it is ready, so each rollback after this start copies its files back (`CopyVolume`).
     has_later_switchover = bool(inventory.relays) if inventory.has_relays else bool(inventory.hosts) and not inventory.called
     is_switchover = bool(inventory.copied or inventory.replicated) and not has_later_switchover
-    checks = (*volumes.no_writer(inventory, "source"), *disks.are_mounted(inventory))
+    checks = (*volumes.no_writer(inventory, "source"), *volumes.has_disks(inventory))
     return scale("target", inventory, up=True, required_checks=checks, switchover=is_switchover)
 
 
@@ -50,7 +49,7 @@ def keeps_claims(inventory: AppInventory) -> tuple[str, ...]:
 def start_source(inventory: AppInventory) -> list[Item]:
     """Starts the app on K3s again. A StatefulSet would create an empty claim in place of a missing one."""
     has_volumes = ("claims-have-their-volumes",) if inventory.volumes else ()
-    return undo(scale("source", inventory, up=False), required_checks=(*SOURCE_HAS_ENDED, *has_volumes, *disks.are_mounted(inventory)))
+    return undo(scale("source", inventory, up=False), required_checks=(*SOURCE_HAS_ENDED, *has_volumes, *volumes.has_disks(inventory)))
 
 
 def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
@@ -106,7 +105,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.pin_images_again(inventory),
             *volumes.record_writer(inventory),
             *volumes.check_downtime(inventory),
-            *disks.check(inventory),
+            *volumes.check_disks(inventory),
             Check("both-sides-are-recorded"),
             _confirm_downtime(app, inventory, traffic.note),
             # Again, because the operator may answer much later.
@@ -123,12 +122,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("node-is-responsive"),
             *volumes.block_writer(inventory),
         ],
-        "transferred": [
-            *volumes.hand_over(inventory, "source"),
-            *snapshot_of_files(app, inventory),
-            *disks.to_talos(inventory),
-            *by_hand(app, "talos"),
-        ],
+        "transferred": [*volumes.hand_over(inventory, "source"), *snapshot_of_files(app, inventory), *by_hand(app, "talos")],
         "started": [
             *(Check(check) for check in volumes.no_writer(inventory, "source")),
             *traffic.before_start("target"),
@@ -182,8 +176,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.hand_over(inventory, "target"),
             *volumes.stop_copies(inventory, "again", "last"),
             *undo(volumes.block_writer(inventory), required_checks=SOURCE_HAS_ENDED),
-            *disks.to_k3s(inventory),
-            *undo(close_fence("source", inventory), required_checks=(*SOURCE_HAS_ENDED, *disks.are_mounted(inventory))),
+            *undo(close_fence("source", inventory), required_checks=(*SOURCE_HAS_ENDED, *volumes.has_disks(inventory))),
             *by_hand(app, "k3s"),
             *arrival.carry_last_runs("source", inventory),
             *traffic.before_start("source"),
@@ -231,7 +224,7 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *addresses.prepare(inventory),
         Check("node-selectors-match"),
         Check("target-admits-the-pods"),
-        *disks.check(inventory),
+        *volumes.check_disks(inventory),
         *([MapUsbDevice(*app.usb)] if app.usb and stops else []),
         *replication.links(inventory),
         *traffic_of(inventory).prepare(stops=stops),

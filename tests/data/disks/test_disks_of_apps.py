@@ -75,7 +75,7 @@ def test_init_asks_about_the_outermost_folder_and_says_that_a_copy_is_refused():
 def test_folders_inside_each_other_move_with_one_disk():
     inventory = player().inventory
     assert [volume.claim for volume in inventory.copied] == ["library"]
-    assert [volume.path_on_disk for volume in inventory.on_disks] == ["films", ".portkey-migrate-disk/top"]
+    assert [volume.path_on_disk for volume in inventory.reused] == ["films", ".portkey-migrate-disk/top"]
     assert [(disk.uuid, disk.node, disk.target_node) for disk in inventory.disks] == [(UUID, "strong", "small")]
 
 
@@ -122,7 +122,7 @@ def test_one_app_can_have_a_folder_in_two_namespaces():
 def test_disk_stays_in_its_machine_for_several_apps_if_everything_moves_at_once():
     forward, back = recipes(player([FETCHER], PLACE._replace(options="defaults"), strategy=ALL_AT_ONCE))
     items = [item for item in (*forward, *back) if "mount-on" in item.name]
-    assert [(item.kind, item.disk.target) for item in items] == [("mount-on-talos", "strong@192.0.2.1"), ("mount-on-k3s", "strong@192.0.2.1")]
+    assert [(item.kind, item.disk.target_address) for item in items] == [("mount-on-talos", "192.0.2.1"), ("mount-on-k3s", "192.0.2.1")]
 
 
 @pytest.mark.parametrize("strategy", [ROLLING, ALL_AT_ONCE])

@@ -82,6 +82,9 @@ def migration(home: Home) -> str:
             "# The machines of K3s stay as they are:",
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
+    names = ((old, new[0] if len(new) == 1 else decide([*new] or "the name of a node of Talos")) for old, new in home.order.node_names.items())
+    lines += ["", "node-names: # apps select these nodes by name; their copies on Talos select the other one"] if home.order.node_names else []
+    lines += [f"  {entry(old, new)}" for old, new in names]
     lines += _leave_behind(home)
     if missing := [*left_out(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home), *schematics.doubts(home)]:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
@@ -133,6 +136,7 @@ def _new_cluster(home: Home) -> Iterator[str]:
 def _node(home: Home, machine: Machine) -> str:
     how: dict[str, Any] = {"vm": machine.vm} if machine.vm else {"mac": decide(f"the MAC address of {machine.name}")}
     how["becomes"], comment = "controlplane" if machine.name in home.order.control_planes else "worker", machine.description
+    how |= {} if machine.server else {"agent": True}
     if waiting := home.order.waiting.get(machine.name):
         how["accept-waiting"] = decide([list(waiting), []])
         comment += f". No other machine can run {', '.join(waiting)}. May that be down from this drain until it runs on Talos?"

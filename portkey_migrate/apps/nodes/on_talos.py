@@ -38,13 +38,13 @@ def labels_on_talos(node: Mapping[str, Any], name: str, *, is_converted: bool = 
 
 
 def _places_of_names(spec: Any) -> Iterator[tuple[Any, str | int]]:
-    """Each mapping or list in which the spec of a Pod names a node, with the key or index."""
+    """Each mapping or list in which the spec of a Pod asks for a node by name, with the key or index."""
     yield from ((holder, key) for holder, key in ((spec, "nodeName"), (spec.get("nodeSelector") or {}, HOSTNAME)) if holder.get(key))
     affinity = value_at(spec, "affinity.nodeAffinity")
     required = value_at(affinity, "requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms") or ()
     preferred = (term["preference"] for term in value_at(affinity, "preferredDuringSchedulingIgnoredDuringExecution") or ())
     for rule in (rule for term in (*required, *preferred) for rules in term.values() for rule in rules or ()):
-        if rule["key"] in (HOSTNAME, "metadata.name"):
+        if rule["key"] in (HOSTNAME, "metadata.name") and rule["operator"] == "In":  # one node can stand for an avoided one and for others
             yield from ((rule["values"], index) for index in range(len(rule.get("values") or ())))
 
 

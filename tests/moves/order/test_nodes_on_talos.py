@@ -1,5 +1,6 @@
 """What the names, labels and taints of K3s' nodes become on Talos, and what `migrate init` writes for them."""
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -41,6 +42,11 @@ def test_copy_names_the_node_that_stands_for_that_of_k3s(pinned, demand):
     content = str(CopyObject("Deployment", "speedtest", "speedtest").content(context))
     assert ("metal2" in content, "box" in content, named_nodes(demand)) == (True, False, {"box"})
     assert node_selectors_match(context).verdict == "ok"
+
+
+def test_app_that_avoids_a_node_does_not_avoid_the_one_that_stands_for_it(pinned):
+    context = pinned(json.loads(json.dumps(BY_AFFINITY).replace('"In"', '"NotIn"')))
+    assert "metal2" not in str(CopyObject("Deployment", "speedtest", "speedtest").content(context))
 
 
 def test_app_is_refused_if_flux_would_set_the_name_back(pinned):

@@ -19,7 +19,7 @@ from tests.e2e.site.talos_machine import TalosMachine
 #: A sample has the tests of these files, four with a Talos machine, all others that need no cluster, and one more.
 WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.py")
 #: Tests with these fixtures take longer than a whole sample may.
-NEVER_SAMPLED = {"argocd_home", "flux_home", "full_machines", "hard_starts", "longhorn_home", "three_machines", "vm"}
+NEVER_SAMPLED = {"argocd_home", "flux_home", "full_machines", "hard_starts", "player", "player_at_home", "longhorn_home", "three_machines", "vm"}
 RUN_ENDS = pytest.StashKey()
 
 

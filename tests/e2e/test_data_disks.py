@@ -1,13 +1,18 @@
-"""A disk with data is carried to Talos and back. `test_talos_vm.py` shows the mount by real Talos."""
+"""A disk with data is carried to Talos and back, or stays in its machine. `test_talos_vm.py` shows the mount by real Talos."""
 
 import json
+import shutil
 from contextlib import ExitStack, closing
 
 import pytest
 
+from tests.e2e.home import Home
 from tests.e2e.operating import PLAN_NAME
-from tests.e2e.site.data_disks import HostWithDisks, LoopDisk, TalosWithDisks
-from tests.e2e.site.waiting import wait_for
+from tests.e2e.site import hardware
+from tests.e2e.site.data_disks import LoopDisk, TalosWithDisks, mount_if_configured, use_real_disks
+from tests.e2e.site.k3s_host import K3sHost
+from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.waiting import Repeated, wait_for
 
 MOUNT, URL = "/var/mnt/disk", "http://player.home.arpa/"
 FILES = {"films/first.mkv": "a film", "music/first.ogg": "a song"}
@@ -16,12 +21,10 @@ FILES = {"films/first.mkv": "a film", "music/first.ogg": "a song"}
 class Player:
     """The app, its disk, another disk with the same folders, and the person who carries them."""
 
-    def __init__(self, case, folder, stack):
-        self.case = case
+    def __init__(self, case, host, folder, stack):
+        self.case, self.attic, self.cellar = case, host, None
         self.disk, self.other = (stack.enter_context(closing(LoopDisk(folder / name, FILES))) for name in ("disk", "other"))
-        self.attic, self.cellar = HostWithDisks(case.source.machine), TalosWithDisks(case.target.machine, folder / "cellar")
-        self.attic.start()
-        stack.callback(self.attic.remove)
+        use_real_disks(host)
         self.disk.connect(self.attic)
         self.attic.run(f"mkdir -p {MOUNT} && mount {self.disk.device} {MOUNT} && chown 1000:1000 {MOUNT} && chmod 775 {MOUNT}")
         case.deploy("player.yaml")
@@ -71,7 +74,13 @@ class Player:
 @pytest.fixture
 def player(case, tmp_path):
     with ExitStack() as stack:
-        yield Player(case, tmp_path, stack)
+        host = K3sHost(case.source.machine, [])
+        host.start()
+        stack.callback(shutil.rmtree, host.root)
+        stack.callback(host.stop_logins)
+        player = Player(case, host, tmp_path, stack)
+        player.cellar = TalosWithDisks(case.target.machine, tmp_path / "cellar")
+        yield player
 
 
 def test_app_moves_with_its_disk_and_starts_with_no_other(case, player):
@@ -144,3 +153,52 @@ def restart_without_the_disk(case, player):
     case.target.kubectl("scale", "--namespace=player", "deployment/player", "--replicas=1")
     wait_for("the kubelet's refusal", lambda: "/top is not a directory" in json.dumps(case.target.get("/api/v1/namespaces/player/events")))
     assert player.cellar.run(f"ls -A {at}") == ""
+
+
+# ---- everything moves at once ----
+
+
+@pytest.fixture
+def player_at_home(tmp_path, installed, site, machine):
+    """One machine with a disk for K3s, an empty one, and the disk of the app."""
+    with ExitStack() as stack:
+        disks = [hardware.k3s_disk(), hardware.empty_disk(), hardware.Disk("sdc", "D300", format="gpt")]
+        home = stack.enter_context(closing(Home(tmp_path, installed, site, machine, disks)))
+        site.computer.start("rest-server", ["rclone", "serve", "restic", "--config=", "--addr", f"{COMPUTER}:8000", tmp_path / "exports"])
+        stack.callback(site.computer.stop, "rest-server")
+        player = Player(home, home.hosts[machine.name], tmp_path, stack)
+        disks[-1].partitions = [hardware.Partition(player.disk.device.name, hardware.GIB, "ext4", player.disk.uuid, mount=MOUNT)]
+        home.hosts[machine.name].find_disks()
+        stack.callback(Repeated(lambda: mount_if_configured(home.talos[machine.name], player.disk), 1).stop)
+        yield player
+
+
+def test_disk_stays_in_its_machine_and_is_not_exported(player_at_home):
+    for stage in (is_not_erased, moves_at_once, returns_with_its_machine):
+        stage(player_at_home.case, player_at_home)
+
+
+def is_not_erased(home, player):
+    player.set_fstab("defaults")
+    home.write_plan("--strategy all-at-once")
+    home.edit("apps.yaml", {"apps": {"player": {"volumes": {MOUNT: "disk", "player/music": "disk"}}}})
+    home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{COMPUTER}:8000/home"}, "nodes": {"shed": {"install-disk": "/dev/sdc"}}})
+    assert "which an app keeps as its data disk" in home.migrate("preflight node shed", status=3)
+    home.edit("migration.yaml", {"nodes": {"shed": {"install-disk": "/dev/sdb"}}})
+
+
+def moves_at_once(home, player):
+    home.do("advance")
+    home.do("advance")
+    assert player.files_on(home.target) == player.files
+    assert home.faults() == []
+
+
+def returns_with_its_machine(home, player):
+    """This host does not read /etc/fstab when it starts, so the app would find an empty mount point."""
+    home.stop_users()
+    written = {id_ for user in home.judge.users.values() for id_ in user.saved_ids()}
+    home.do("rollback all")
+    assert player.files_on(home.source) == player.files
+    assert written <= set(player.attic.run(f"cat {MOUNT}/ids").split())
+    assert player.attic.run(f"stat -c %u:%g:%a {MOUNT}").strip() == "1000:1000:775"

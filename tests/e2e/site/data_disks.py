@@ -1,16 +1,16 @@
-"""Disks that can be carried between the shared machines: loop devices with ext4. A machine has those whose device file it has.
+"""Disks that can be carried between machines: loop devices with ext4. A machine has those whose device file it has.
 
-The K3s host runs the real util-linux on them. `talos_files/talosctl_with_disks.py` stands in for Talos, which has no disks in a container.
+The K3s host runs the real util-linux on them. `talos_files/talosctl_with_disks.py` stands in for Talos on the shared cluster.
 """
 
 import os
-import shutil
 import stat
 import sys
 from pathlib import Path
 
-from tests.e2e.site.k3s_host import WRAPPERS, K3sHost
+from tests.e2e.site.k3s_host import WRAPPERS
 from tests.e2e.site.network import run
+from tests.e2e.site.talos_root import FILES, FIRST_ID
 
 
 class LoopDisk:
@@ -44,21 +44,25 @@ def in_node(machine):
     return ["nsenter", f"--mount={namespaces}/mnt", f"--pid={namespaces}/pid_for_children"]
 
 
-class HostWithDisks(K3sHost):
-    """Its sshd and its node have mounts of their own, so `mount` and `umount` act on both."""
+def use_real_disks(host):
+    """Only the lists of all disks, in JSON, still show the described ones. sshd and the node have mounts of their own, and both get each mount."""
+    host.devices = host.root / "dev"
+    programs = {name: f'[ "$1" != --json ] || set -- {options} "$@"\nexec /usr/bin/{name} "$@"' for name, options in WRAPPERS.items()}
+    enter = f"nsenter --mount --pid --target $(pgrep --oldest --full '^/bin/bash .*/node.sh {host.machine.name} ')"
+    programs |= {name: f'/usr/bin/{name} "$@" && {enter} /usr/bin/{name} "$@"' for name in ("mount", "umount")}
+    for name, text in programs.items():
+        (host.root / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
+        (host.root / "bin" / name).chmod(0o755)
 
-    def __init__(self, machine):
-        super().__init__(machine, [])
-        self.devices = self.root / "dev"
-        for name in WRAPPERS:
-            (self.root / "bin" / name).unlink()
-        for name in ("mount", "umount") if machine.runs("node") else ():
-            (self.root / "bin" / name).write_text(f'#!/bin/sh\n/usr/bin/{name} "$@" && {" ".join(in_node(machine))} /usr/bin/{name} "$@"\n')
-            (self.root / "bin" / name).chmod(0o755)
 
-    def remove(self):
-        self.stop_logins()
-        shutil.rmtree(self.root)
+def mount_if_configured(talos, disk):
+    """Does for real Talos in a container what it would do on a machine. Its root is another user of this computer, who needs the files."""
+    folder = talos.var / "mnt" / disk.uuid
+    if talos.runs and not folder.exists() and disk.uuid in [document["name"] for document in talos.documents("ExistingVolumeConfig")]:
+        folder.mkdir(parents=True)
+        prepare = f"mount {disk.device} {folder} && chown -R {FIRST_ID}:{FIRST_ID} {folder} && chmod 755 {folder}"
+        passing = f"{sys.executable} -I {FILES}/pass_mount.py {folder} $(pgrep --oldest --full ^/sbin/init) /var/mnt/{disk.uuid}"
+        run("unshare", "--mount", "sh", "-c", f"{prepare} && {passing}")
 
 
 class TalosWithDisks:
@@ -66,7 +70,7 @@ class TalosWithDisks:
         self.machine, self.devices, self.documents = machine, folder / "dev", folder / "documents"
         for part in (self.devices, self.documents):
             part.mkdir(parents=True)
-        program = Path(__file__).parent / "talos_files" / "talosctl_with_disks.py"
+        program = FILES / "talosctl_with_disks.py"
         self.talosctl = [sys.executable, "-I", str(program), str(folder), " ".join(in_node(machine))]
 
     def run(self, line):

@@ -51,5 +51,5 @@ def _disk(disk):
 def _volumes(disks):
     for disk in disks:
         for volume in (disk, *disk.partitions):
-            place = {"type": "disk"} if volume is disk else {"type": "partition", "parent_dev_path": f"/dev/{disk.name}"}
+            place = {"type": "disk"} if volume is disk else {"type": "partition", "parent_dev_path": f"/dev/{disk.name}", "uuid": volume.uuid}
             yield {"dev_path": f"/dev/{volume.name}", "name": volume.format, "label": volume.label, "size": volume.size, **place}

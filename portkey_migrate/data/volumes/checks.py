@@ -23,7 +23,7 @@ from portkey_migrate.data.volumes.claims import POLICY
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
 from portkey_migrate.systems.ceph import ceph_of
 
-_RETAIN = """-p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'"""
+_RETAIN = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
 
 
 def _with_claims(context: Context) -> list[Volume]:
@@ -48,7 +48,7 @@ def volume_is_retained(context: Context) -> CheckResult:
     found = ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained)
     values = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
     for side, name, policy in not_retained:
-        patch = f"kubectl --context {side.upper()} patch pv/{shell_word(name)} {_RETAIN}"
+        patch = f"kubectl --context {shell_word(side.upper())} patch pv/{shell_word(name)} -p {shell_word(_RETAIN)}"
         return block(f"the reclaim policy of PersistentVolume {name} on the {side} is {policy or 'not known: it does not exist'}", patch, **values)
     return ok("the reclaim policy is Retain on both clusters", **values)
 
@@ -69,7 +69,7 @@ def target_claim_leaves_its_volume(context: Context) -> CheckResult:
         persistent_volume = context.get(Ref("target", "PersistentVolume", "", name)).object
         policy = value_at(persistent_volume or {}, POLICY)
         if persistent_volume is not None and policy != "Retain":
-            patch = f"kubectl --context TARGET patch pv {shell_word(name)} {_RETAIN}"
+            patch = f"kubectl --context TARGET patch pv {shell_word(name)} -p {shell_word(_RETAIN)}"
             why = f"PersistentVolume {name} on the target has the reclaim policy {policy}: deleting its claim would also delete the source's image"
             return block(why, patch, value=policy, threshold="Retain", cluster="target")
     return ok("the reclaim policy on the target is Retain", value="Retain", threshold="Retain", cluster="target")

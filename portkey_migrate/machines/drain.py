@@ -163,7 +163,10 @@ def waiting_apps_can_move(context: Context) -> CheckResult:
     pods = [pod for pod in pods_on(context, node.name) if _is_accepted(pod, node, context)] if node and node.accept_waiting else []
     bound = [name_of(pod) for pod in pods if sum(is_selected(pod, other) for other in context.list("source", "Node")) <= 1]
     for app in sorted({app for pod in pods for app in apps_of_pod(context, "source", pod)}):
-        inventory = context.migration.expected(f"app/{app}")
+        try:
+            inventory = context.migration.expected(f"app/{app}")
+        except Blocked as error:
+            return block(f"{app} would stay down after this drain, because it cannot move: {error.what}", error.why, cluster="source")
         assert isinstance(inventory, AppInventory)  # noqa: S101 (the subject is an app)
         databases = {database.member for database in inventory.databases}
         for member in (member for member in inventory.members if member.label in databases or member.kind == POSTGRES_CLUSTER):

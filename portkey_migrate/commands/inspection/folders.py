@@ -32,7 +32,7 @@ def volume_lines(home: Home, app: FoundApp) -> list[str]:
     asked = {name: {"way": decide([COPY, DISK])} for name in _large_folders(home, app)}
     if not asked:
         return [entry("volumes", stated)] if stated else []
-    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/disks.md); if nothing is copied, use method: handover"
+    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/disks.md has the `method`, `outage` and `node-names` for that)"
     return [entry("volumes", None, meaning), *(f"  {entry(name, way)}" for name, way in (stated | asked).items())]
 
 

@@ -19,11 +19,13 @@ from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import is_finished
 from portkey_migrate.core.cluster.drained_pods import has_to_move
 from portkey_migrate.core.cluster.selectors import selects_labels
+from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Node, Plan, value_at, ways
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE
 from portkey_migrate.core.sizes import GIB, MIB
+from portkey_migrate.data.databases.servers import read_databases
 from portkey_migrate.data.discovery import Mount, list_mounts
 from portkey_migrate.machines.talos.disks import room_on
 from portkey_migrate.systems.talos.documents import documents_of
@@ -55,6 +57,7 @@ class AppNeeds(NamedTuple):
     relays: int = 0  # on each cluster
     stand_in: int = 0
     copies: int = 0  # on each cluster
+    databases: Collection[str] = ()  # the workloads that have to run on K3s for the move
 
 
 @dataclass
@@ -79,6 +82,11 @@ class Needs:
     @cached_property
     def servers(self) -> frozenset[str]:
         return frozenset(name for name, node in self._k3s_nodes.items() if is_server(node))
+
+    @cached_property
+    def cordoned(self) -> frozenset[str]:
+        """Their room and their replicas do not count on K3s."""
+        return frozenset(name for name, node in self._k3s_nodes.items() if value_at(node, "spec.unschedulable"))
 
     @cached_property
     def _talos_nodes(self) -> Mapping[str, Object]:
@@ -122,7 +130,7 @@ class Needs:
     @cached_property
     def open_machines(self) -> tuple[frozenset[str], frozenset[str]]:
         """The machines of K3s and of Talos that take a Pod without tolerations."""
-        return _allowed({}, self._k3s_nodes.items()), _allowed({}, self._talos_nodes.items())
+        return _allowed({}, self._k3s_nodes.items()) - self.cordoned, _allowed({}, self._talos_nodes.items())
 
     # ---- Pods ----
 
@@ -151,7 +159,8 @@ class Needs:
         for workload in workloads:
             for pod in self._pods_of(workload):
                 node = pod["spec"].get("nodeName", "")
-                yield Pod(workload, requests_of(pod), frozenset([node]) if node and device_of(pod) else _allowed(pod, self._k3s_nodes.items()), node)
+                machines = frozenset([node]) if node and device_of(pod) else _allowed(pod, self._k3s_nodes.items())
+                yield Pod(workload, requests_of(pod), machines - self.cordoned, node)
 
     def can_rename(self, app: str) -> bool:
         """An app from GitOps keeps the names of nodes that Git has."""
@@ -193,11 +202,14 @@ class Needs:
         if app.name in self.prepared or self.plan.all_at_once is not None:
             return needs
         try:
-            relays = read_relays(read_workloads(app, self.assignment), self.assignment)
+            workloads = read_workloads(app, self.assignment)
+            relays = read_relays(workloads, self.assignment)
+            databases = {database.member for database in read_databases(app, workloads)}
         except Blocked:  # the checks of the app say why
-            relays = ()
+            return needs
+        databases |= {workload.name for workload in workloads if workload.kind == POSTGRES_CLUSTER}
         stand_in = len(relays) if app.called and not app.installed and not self.prepared else 0
-        return needs._replace(relays=sum(relay.replicas for relay in relays), stand_in=stand_in, copies=len(copied))
+        return needs._replace(relays=sum(relay.replicas for relay in relays), stand_in=stand_in, copies=len(copied), databases=databases)
 
     def _on_talos(self, app: App, copied: Sequence[Mount], data: Sequence[Data]) -> Iterator[Pod]:
         """A copy takes room on the machine of the first Pod that mounts it. A workload without a Pod still needs a machine."""

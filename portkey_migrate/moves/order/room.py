@@ -112,7 +112,7 @@ class Room:
 
     def kept_by(self, machine: str) -> dict[str, str]:
         """The apps whose data keeps a machine in K3s, each with some of that data. Longhorn needs only one healthy replica."""
-        staying = self.k3s.free.keys() - {machine}
+        staying = self.k3s.free.keys() - {machine} - self.needs.cordoned
         data = ((app, data) for app in sorted(self.uncommitted) for data in self.needs.apps[app].data if machine in data.machines)
         return {app: data.what + _of_replicas(data.replicas) for app, data in data if staying.isdisjoint(data.replicas or ())}
 
@@ -129,6 +129,9 @@ class Room:
             raise ObstacleError(f"K3s would end with {machine}, and still has {listed(sorted(self.uncommitted))}", "convert this server last")
         waiting = [(group, pod, why) for group, pod, why in self.k3s.drain(machine) if self.k3s.free and servers != {machine}]
         for group, pod, why in waiting:
+            if group[1] and pod.workload.name in self.needs.apps[group[1]].databases and pod.machines.isdisjoint(self.k3s.free):
+                what = f"only {machine} can run {_described(group, pod)}, and a database has to run on K3s for its move"
+                raise ObstacleError(what, "let it run on another machine too")
             if not may_wait(group, pod):
                 what = f"K3s ({listed([*self.k3s.free])}) has no room for {_described(group, pod)}: {why}"
                 raise ObstacleError(what, f"commit more apps first, name what may be down in `accept-waiting`, add a machine, or {_AT_ONCE}")
@@ -184,6 +187,8 @@ class Room:
         what = f"{app} needs the labels or devices of {listed(machines)}"
         if all(app in self.kept_by(machine) for machine in machines):
             return ObstacleError(f"{what}, where its own data keeps K3s", f"{other}, put its data elsewhere first, or {_AT_ONCE}")
+        if self.needs.apps[app].databases:
+            other = f"let its database run on any machine, {other}"
         return ObstacleError(
             f"{what}, where Talos does not run yet", f"convert that machine first unless it is the last server, {other}, or {_AT_ONCE}"
         )

@@ -49,7 +49,8 @@ def plan_can_finish(context: Context) -> CheckResult:
         what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
         return block(what, "migrate preflight", value=len(refused), threshold=0, cluster="source")
     order = prove(context)
-    before_the_end = (everything_is_assigned, data_on_machines_is_in_the_plan) if order.passes and ends_k3s(plan, context) else ()
+    data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
+    before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()
     return next((result for run in before_the_end if not (result := run(context)).passes), order)
 
 

@@ -1,5 +1,6 @@
 """The only machine of a home is also its NFS server, so Talos would replace the only copy of an app's files."""
 
+import json
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -88,11 +89,13 @@ def test_copied_claims_pass_and_both_typed_questions_name_what_is_left_behind(wo
         assert statement in run("advance", "node", "solo", "--to", "installed")
 
 
-def test_preflight_warns_early_if_machines_are_converted_one_by_one(tmp_path):
+def test_data_without_an_app_on_a_later_machine_blocks_the_first_one(tmp_path):
     with lab_operator(tmp_path, "portkey-start-apps") as operator:
-        operator.lab.ask("scenario", name="data-on-node-disk", app="metal2")
-        shown = " ".join(operator.run_command("preflight").out.split())
-        assert "warn K3s data-on-machines-is-in-the-plan data on metal2 would not reach Talos: claim music/music" in shown
+        operator.lab.ask("scenario", name="data-on-node-disk", app="metal1")
+        for subject, check in (([], "data-on-machines-is-in-the-plan"), (["node", "metal2"], "plan-can-finish")):
+            checks = json.loads(operator.run_command("preflight", *subject, "-o", "json").out)["checks"]
+            (found,) = (found for found in checks if check in found.values())
+            assert (found["verdict"], found["why"]) == ("block", "data on metal1 would not reach Talos: claim music/music")
 
 
 def test_init_copies_what_a_machine_of_k3s_serves(world):

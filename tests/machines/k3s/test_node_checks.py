@@ -276,6 +276,13 @@ def test_database_must_keep_a_node(home: Home, selector: dict[str, str], verdict
     assert check_by_id("waiting-apps-can-move").run(context).verdict == verdict
 
 
+def test_pods_may_wait_when_all_apps_and_users_have_left_k3s(home: Home) -> None:
+    context, check = with_jellyfin(home, requests={GPU: "1"}), check_by_id("pods-fit-on-other-nodes")
+    assert check.run(context).verdict == "block"
+    context.migration.reached = lambda _, state: state == "committed"
+    assert check.run(context).verdict == "warn"
+
+
 def test_waiting_pod_is_accepted_by_the_name_of_its_app(home: Home) -> None:
     context, check = with_jellyfin(home, requests={GPU: "1"}), check_by_id("pods-fit-on-other-nodes")
     assert "accept-waiting: [jellyfin]" in check.run(context).fix

@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.core.sizes import GIB
-from tests.moves.order.homes import HOSTNAME, App, Machine, Planned
+from tests.moves.order.homes import GPU, HOSTNAME, App, Machine, Planned
 from tests.support.manifests import claim, manifest, website, workload
 
 THREE = (Machine("server", is_server=True), Machine("small"), Machine("strong", has_gpu=True))
@@ -40,6 +40,35 @@ def test_app_follows_the_only_machine_with_its_label_at_once_if_its_owner_agrees
     assert planned.proof().verdict == "ok"
     planned.plan.nodes["strong"] = replace(planned.plan.nodes["strong"], accept_waiting=())
     assert "stops at node/strong" in planned.proof().message
+
+
+def test_database_never_waits_for_its_machine(tmp_path):
+    database = workload("StatefulSet/shop/shop", image="postgres:17", claims=["data"], pods={"nodeSelector": {GPU: "true"}})
+    database["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/var/lib/postgresql/data"}]
+    planned = Planned(tmp_path, *THREE, database, *claim("shop", "data", nfs={"server": "192.168.1.5", "path": "/shop"}))
+    assert "accept-waiting" not in planned.written
+    assert "a database has to run on K3s" in planned.rewrite("[node: strong, app: shop]").proof().message
+
+
+def test_cordoned_machine_has_no_room_for_a_drain(tmp_path):
+    (cordoned,) = THREE[0].manifests()
+    cordoned["spec"]["unschedulable"] = True
+    assert "K3s (server) has no room" in Planned(tmp_path, cordoned, THREE[1], App("blog")).proof().message
+
+
+def test_machine_with_the_last_healthy_replica_stays_until_the_commit(tmp_path):
+    notes = [*website("notes", "notes", claims=["data"]), *claim("notes", "data", csi={"driver": "driver.longhorn.io"})]
+    healthy = {"volumeName": "notes-data", "healthyAt": "2026-01-01T00:00:00Z"}
+    replicas = [manifest(f"Replica.longhorn.io/longhorn-system/{node}", healthy | {"nodeID": node}) for node in ("small", "strong")]
+    planned = Planned(tmp_path, *THREE, *notes, *replicas)
+    assert (planned.order[:2], planned.proof().verdict) == (["small", "notes"], "ok")
+    assert "its last healthy replica" in planned.rewrite("[node: small, node: strong, app: notes]").proof().message
+
+
+def test_relays_on_k3s_need_room_until_the_users_have_left(tmp_path):
+    planned, apps = Planned(tmp_path, *THREE, *(App(f"app{n}", 0) for n in range(56))), ", ".join(f"app: app{n}" for n in range(56))
+    assert "no room for the relays" in planned.rewrite(f"[node: small, {apps}, node: strong]").proof().message
+    assert planned.rewrite(f"[node: small, {apps}, task: names-lead-to-talos, node: strong]").proof().passes
 
 
 def test_no_app_is_down_if_two_machines_have_its_label(tmp_path):

@@ -11,6 +11,7 @@ from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.core.model import App, Cluster, Node, Plan
+from portkey_migrate.core.sizes import GIB
 from portkey_migrate.data.discovery import pod_specs
 from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.order.search import Order, Search
@@ -41,7 +42,9 @@ def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapp
     }
     nodes = {name: Node(name, vm, "worker") for name, vm in machines.items()}
     needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""))
-    first = sorted(by_risk, key=lambda name: (not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]], name not in simple))
+    gigabytes = {name: sum(pod.requests["memory"] for pod in app.on_k3s) // GIB for name, app in needs.apps.items()}
+    small = sorted(by_risk, key=lambda name: (gigabytes[name], name not in simple))
+    first = sorted(small, key=lambda name: (not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]]))
     return Search(needs, [*machines], together, first)
 
 

@@ -11,13 +11,12 @@ from dataclasses import dataclass, field, replace
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.sizes import MIB
+from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import listed
-from portkey_migrate.moves.order.needs import CONTROL_PLANE, Needs, Pod
+from portkey_migrate.moves.order.needs import CONTROL_PLANE, DISK, Needs, Pod
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS, RESOURCES
 
 _RELAY, _COPY = requests_of({"spec": {"containers": [{"resources": RESOURCES}]}}), {"cpu": 0.01, "memory": 64 * MIB, "pods": 1}
-_WORDS = {"cpu": "processor", "pods": "number of Pods", "ephemeral-storage": "disk"}
 _AT_ONCE = "move everything at once (`migrate init --strategy all-at-once`)"
 #: What Pods are for, and their app; "": they have none.
 Group = tuple[str, str]
@@ -47,7 +46,8 @@ class Cluster:
         for pod in sorted(pods, key=_difficulty):
             if why := self.place(group, pod):
                 what = f"{self.name} ({listed([*self.free]) or 'no machine'}) has no room for {_described(group, pod)}: {why}"
-                raise ObstacleError(what, f"convert a machine earlier, add one, lower the requests or replicas of apps, or {_AT_ONCE}")
+                more = "raise `maxPods`, set `called: false` for apps that none calls, " if "pods (" in why else ""
+                raise ObstacleError(what, f"{more}change the order, add a machine, lower the requests or replicas of apps, or {_AT_ONCE}")
 
     def place(self, group: Group, pod: Pod) -> str:
         """Puts a Pod where most is free, as the scheduler does. Returns what is short, if it fits nowhere."""
@@ -58,7 +58,8 @@ class Cluster:
             return ""
         if not short:
             return "each of its Pods needs a machine of its own" if taken else "no machine has the labels, taints and devices for it"
-        return ", ".join(sorted({_WORDS.get(key, key) for keys in short.values() for key in keys}))
+        most = {key: max(self.free[name].get(key, 0.0) for name in short if key in short[name]) for keys in short.values() for key in keys}
+        return ", ".join(f"{key} (needs {_amount(key, pod.requests[key])}, {_amount(key, free)} free)" for key, free in sorted(most.items()))
 
     def put(self, group: Group, pod: Pod) -> None:
         self.free[pod.node] = without(self.free[pod.node], pod.requests)
@@ -74,6 +75,10 @@ class Cluster:
         moving = [(group, pod) for group, pods in self.pods.items() for pod in pods if pod.node == machine]
         self.pods = {group: tuple(pod for pod in pods if pod.node != machine) for group, pods in self.pods.items()}
         return [(group, pod, why) for group, pod in sorted(moving, key=lambda pair: _difficulty(pair[1])) if (why := self.place(group, pod))]
+
+
+def _amount(resource: str, amount: float) -> str:
+    return f"{max(amount, 0) / GIB:.2f} GiB" if resource in ("memory", "ephemeral-storage", DISK) else f"{round(max(amount, 0), 2):g}"
 
 
 def _difficulty(pod: Pod) -> tuple[int, float]:

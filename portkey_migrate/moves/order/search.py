@@ -12,7 +12,8 @@ from typing import NamedTuple
 from portkey_migrate.moves.order.needs import Needs, Pod
 from portkey_migrate.moves.order.room import PODS, Group, ObstacleError, Room, is_among
 
-_TRIED = 6  # orders that are continued after a wave, and machines with which each can go on
+_MOST_TRIED = 8
+_EFFORT = 600  # divided by the machines and the apps, it gives the choices that are tried at each step
 _FEW_WAVES = 4
 
 
@@ -50,6 +51,11 @@ class _Begun(NamedTuple):
     waiting: Mapping[str, Sequence[str]]
     machines: tuple[str, ...] = ()  # of the next wave
 
+    @property
+    def prospects(self) -> tuple[frozenset[str], frozenset[str]]:
+        """Orders with the same prospects can go on alike."""
+        return frozenset(self.room.talos.free), self.room.uncommitted
+
 
 @dataclass(frozen=True)
 class Search:
@@ -60,6 +66,11 @@ class Search:
     apps: Sequence[str]
     first_apps: Sequence[str]  # one of them soaks alone; (): none does
     lets_wait: bool = False
+
+    @property
+    def _tried(self) -> int:
+        """Among many apps, it matters less which ones go first."""
+        return max(1, min(_MOST_TRIED, _EFFORT // (len(self.machines) * len(self.apps) or 1)))
 
     def order(self) -> Order:
         """If none works, the one that gets furthest. A size that was not measured is given up first, and an app is down only as the last resort."""
@@ -80,24 +91,23 @@ class Search:
         return self._completed(_Begun(replace(Room.at_first(self.needs), uncommitted=frozenset()), (), {}))
 
     def furthest(self) -> _Begun:
+        """A further wave is better than an app that is down or a soak with two control planes, while the waves stay few."""
         level = [best := _Begun(Room.at_first(self.needs), (), {})]
-        while level and best.room.uncommitted:
-            found = sorted((longer for begun in level for longer in self._longer(begun)), key=self._cost, reverse=True)
-            level = sorted({frozenset(begun.room.talos.free): begun for begun in found}.values(), key=self._cost)[:_TRIED]
-            best = min([best, *level], key=lambda begun: len(begun.room.uncommitted))
+        while level and any(self._flaws(best)) and (best.room.uncommitted or len(level[0].waves) < _FEW_WAVES):
+            found: dict[object, _Begun] = {}
+            for longer in sorted((longer for begun in level for longer in self._longer(begun)), key=self._cost):
+                found.setdefault(longer.prospects, longer)
+            best = min([best, *found.values()], key=self._flaws)
+            ahead = [begun for begun in found.values() if begun.room.uncommitted]
+            level = [*ahead[: self._tried], *sorted(ahead[self._tried :], key=_apps_in_the_way)[: self._tried]]
         return best
+
+    def _flaws(self, begun: _Begun) -> tuple[int, int, int]:
+        return len(begun.room.uncommitted), sum(map(len, begun.waiting.values())), self._completed(begun).soaks_with_two_control_planes
 
     def _cost(self, begun: _Begun) -> tuple[object, ...]:
         order, early = self._completed(begun), [self.machines.index(name) for wave in begun.waves for name in wave.machines]
-        return (
-            len(begun.room.uncommitted),
-            sum(map(len, begun.waiting.values())),
-            order.soaks_with_two_control_planes,
-            len(self.machines) - 1 in early,
-            len({*order.control_planes} - self.needs.servers),
-            len(early),
-            early,
-        )
+        return self._flaws(begun), len(self.machines) - 1 in early, len({*order.control_planes} - self.needs.servers), len(early), early
 
     # ---- one more wave ----
 
@@ -108,10 +118,12 @@ class Search:
             return any(not longer.room.uncommitted or (self.first_apps and not begun.waves) for longer in found)
 
         yield from (found := [*self._waves(begun)])
+        seen = {begun.prospects}
         leads = self.machines if begun.waves else sorted(self.machines, key=lambda name: name not in self.needs.servers)
-        for converted in islice(self._conversions(begun, leads), 0 if suffices(found) else _TRIED):
+        for converted in islice(self._conversions(begun, leads), 0 if suffices(found) else self._tried if begun.waves else max(self._tried, 3)):
             further: _Begun | None = converted
-            while further is not None:
+            while further is not None and further.prospects not in seen:
+                seen.add(further.prospects)
                 yield from (found := [*self._waves(further)])
                 further = None if suffices(found) else next(self._conversions(further, self.machines), None)
 
@@ -142,8 +154,10 @@ class Search:
             yield from islice(filter(None, (self._wave(begun, down, [app]) for app in down or self.first_apps)), 1)
             return
         freeing = sorted(filter(None, map(room.kept_by, room.k3s.free)), key=len)
-        for first in dict.fromkeys(map(tuple, ((), sorted(left, key=self._demands), *freeing[:_TRIED]))):
-            if (longer := self._wave(begun, down, [*first, *left])) is not None:
+        demanding = sorted(left, key=self._demands)
+        firsts = ((), [app for apps in freeing for app in apps], *freeing[: self._tried - 1])
+        for apps in dict.fromkeys((*first, *others) for first in firsts for others in (left, demanding, ())[: self._tried + 1]):
+            if (longer := self._wave(begun, down, apps)) is not None:
                 yield longer
                 if not longer.room.uncommitted:
                     return
@@ -183,6 +197,11 @@ class Search:
         joins = {machine: n for n, wave in enumerate(waves) for machine in wave.machines}
         pairs = combinations([*joins][1:], 2)
         return [*[*joins][:1], *min(pairs, key=lambda pair: (joins[pair[1]] - joins[pair[0]], len({*pair} - self.needs.servers)), default=())]
+
+
+def _apps_in_the_way(begun: _Begun) -> list[int]:
+    """For each machine, the easiest first. An order that has moved fewer apps can be the better one, if it frees a machine sooner."""
+    return sorted(len(begun.room.kept_by(machine)) for machine in begun.room.needs.k3s)
 
 
 def _obstacle(order: Order, needs: Needs) -> str:

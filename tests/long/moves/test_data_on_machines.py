@@ -95,7 +95,7 @@ def test_data_without_an_app_on_a_later_machine_blocks_the_first_one(tmp_path):
         for subject, check in (([], "data-on-machines-is-in-the-plan"), (["node", "metal2"], "plan-can-finish")):
             checks = json.loads(operator.run_command("preflight", *subject, "-o", "json").out)["checks"]
             (found,) = (found for found in checks if check in found.values())
-            assert (found["verdict"], found["why"]) == ("block", "data on metal1 would not reach Talos: claim music/music")
+            assert (found["verdict"], "music/music" in found["why"]) == ("block", True)
 
 
 def test_init_copies_what_a_machine_of_k3s_serves(world):

@@ -21,6 +21,24 @@ def test_apps_that_do_not_fit_on_the_first_machine_get_a_second_one(tmp_path):
     assert all("two control planes for 2d" in text for text in (planned.written, planned.proof().message))
 
 
+def test_app_that_frees_a_machine_goes_before_those_that_would_fill_talos(tmp_path):
+    apps = App("atlas", 3, data_on="server"), App("books", 3, data_on="server"), App("recipes", 3, data_on="strong")
+    planned = Planned(tmp_path, *THREE, *apps)
+    assert (planned.order, planned.proof().passes) == (["small", "atlas", "recipes", "strong", "books", "server"], True)
+
+
+def test_many_apps_free_the_next_machine_first_if_their_stand_ins_nearly_fill_talos(tmp_path):
+    apps = (App(f"app{n}", data_on=SIX[1 + n % 5].name if n % 2 else "") for n in range(90))
+    planned = Planned(tmp_path, *SIX, *apps)
+    assert (planned.soaks <= 4, planned.proof().passes) == (True, True)
+
+
+def test_further_wave_is_preferred_to_a_soak_with_two_control_planes(tmp_path):
+    """The relays on Talos end with the commit, which makes room for the last apps."""
+    planned = Planned(tmp_path, *THREE, *(App(f"app{n}", 0.535) for n in range(12)))
+    assert (planned.soaks, planned.proof().verdict) == (3, "ok")
+
+
 def test_apps_that_need_all_machines_are_named_as_the_obstacle(tmp_path):
     planned = Planned(tmp_path, *THREE, *(App(name, 1 / 8, 40) for name in FARM))
     assert planned.proof().verdict == "block"
@@ -139,7 +157,7 @@ def test_room_of_an_existing_talos_is_what_its_pods_have_left(tmp_path):
 @pytest.mark.parametrize(
     ("rows", "subject", "why"),
     [
-        ("[node: small, app: blog, app: notes]", "app/notes", "Talos (small) has no room for Deployment notes/notes: memory"),
+        ("[node: small, app: blog, app: notes]", "app/notes", "no room for Deployment notes/notes: memory (needs 4.00 GiB, 1.52 GiB free)"),
         ("[node: small, {app: notes, to: protected}, node: strong, app: notes]", "node/strong", "strong has data of notes"),
         ("[node: small, app: encoder, node: strong]", "app/encoder", "needs the labels or devices of strong, where Talos does not run yet"),
         ("[node: server, app: blog]", "node/server", "K3s would end with server, and still has blog"),

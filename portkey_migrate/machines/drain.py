@@ -7,7 +7,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import has_prefix
-from portkey_migrate.apps.assignment.pods import apps_of_pod
+from portkey_migrate.apps.assignment.pods import apps_of_pod, interrupted_apps
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.images import digests_of
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffi
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
-from portkey_migrate.core.model.results import RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.text import count, listed, shell_word
 from portkey_migrate.machines.nodes import NodeStep
@@ -144,6 +144,8 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     waiting = [*bound, *place((pod for pod in moving if not device_of(pod)), places)]
     refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node, context)]
     values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
+    if down := interrupted_apps(context, "source", context.node.name):
+        values[FOR_THE_QUESTION] = f"Requests to {listed(down)} can fail until their Pods run again."
     if refused and context.plan is not None and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
         return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:

@@ -18,6 +18,7 @@ from portkey_migrate.core.model import App, Member, Node, Plan
 from portkey_migrate.core.model import Cluster as PlannedCluster
 from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.model.plan import Selector
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.plan.times import parse_window
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.registry import CHECKS, check_by_id
@@ -274,6 +275,10 @@ def test_database_must_keep_a_node(home: Home, selector: dict[str, str], verdict
     )
     context.migration.expected = lambda _: app
     assert check_by_id("waiting-apps-can-move").run(context).verdict == verdict
+
+
+def test_question_before_a_drain_names_the_apps_that_it_interrupts(home: Home) -> None:
+    assert "Requests to jellyfin can fail" in check_by_id("pods-fit-on-other-nodes").run(with_jellyfin(home)).values[FOR_THE_QUESTION]
 
 
 def test_pods_may_wait_when_all_apps_and_users_have_left_k3s(home: Home) -> None:

@@ -67,7 +67,7 @@ def answer_the_questions(home):
 def move_the_first_app(home):
     for phase in ("ready", "bootstrap-talos", "platform", "first-app"):
         close_phase(home, phase)
-    assert home.served_by(URLS["notes"]) == "garage"
+    assert home.served_by(URLS["todo"]) == "garage"
     assert home.json("status")["durationSeconds"] == 1
 
 
@@ -87,7 +87,7 @@ def decline_the_waiting_app(home):
 
 def move_the_other_apps(home):
     close_phase(home, "apps")
-    assert [home.served_by(URLS[name]) for name in ("encoder", "todo")] == ["barn", "garage"]
+    assert [home.served_by(URLS[name]) for name in ("encoder", "notes")] == ["barn", "garage"]
     assert "no node of K3s can run" in home.do("rollback app encoder", status=BLOCKED)
 
 

@@ -43,6 +43,8 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     elsewhere = _replicas_elsewhere(context, found, node.name) if is_drained else {}
     found = [data for data in found if not elsewhere.get(data)]
     result = _judge(context, found, machines, inventories)
+    if is_drained and (ending := [name for name, inventory in inventories.items() if any(_was_copied(data, inventory) for data in found)]):
+        result = _with_note(result, f"Without the volumes on {node.name}, {listed(ending, _SHOWN)} cannot return to K3s.")
     if result.passes or plan is None:
         return _with_replicas(result, elsewhere, node.name) if result.passes and not context.key else result
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
@@ -61,11 +63,14 @@ def _replicas_elsewhere(context: Context, found: Sequence[Data], machine: str) -
     return {data: data.replicas - cordoned - {machine} for data in found if data.replicas is not None}
 
 
+def _with_note(result: CheckResult, note: str) -> CheckResult:
+    return result.changed(values={**result.values, FOR_THE_QUESTION: f"{result.values.get(FOR_THE_QUESTION, '')} {note}".lstrip()})
+
+
 def _with_replicas(passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]], machine: str) -> CheckResult:
     """Adds what the operator has to know about Longhorn before the drain."""
     if single := sorted(data.name for data, others in elsewhere.items() if len(others) == 1):
-        note = f"Without {machine}, Longhorn has only one healthy replica of {listed(single, _SHOWN)}."
-        passed = passed.changed(values={**passed.values, FOR_THE_QUESTION: f"{passed.values.get(FOR_THE_QUESTION, '')} {note}".lstrip()})
+        passed = _with_note(passed, f"Without {machine}, Longhorn has only one healthy replica of {listed(single, _SHOWN)}.")
     if last := sorted(data.name for data, others in elsewhere.items() if data.replicas and not others):
         why = f"by default, Longhorn does not let the drain end, because {machine} has the last replica of {listed(last, _SHOWN)}"
         return passed.changed(verdict="warn", message=why, fix=f"this data was copied or is left behind, so {ALLOW_THE_DRAIN}")
@@ -124,10 +129,8 @@ def _resolve(context: Context, host: str) -> Collection[str] | None:
 
 def _judge(context: Context, found: Sequence[Data], machines: Collection[str], apps: dict[str, Inventory | None]) -> CheckResult:
     """`apps`: the inventories of the apps whose data counts as moved."""
-    copied = set(_copied_volumes(apps.values()))
-    folders = set(_copied_folders(apps.values()))
     named = set(_left_behind(context.plan, apps))
-    uncopied = [data for data in found if data.volume not in copied and (data.name, data.user) not in folders]
+    uncopied = [data for data in found if not any(_was_copied(data, inventory) for inventory in apps.values())]
     lost = [data for data in uncopied if (data.key, data.name) not in named]
     values: dict[str, Any] = {"value": len(lost), "threshold": 0, "cluster": "source"}
     if lost:
@@ -143,20 +146,15 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
     )
 
 
-def _copied_volumes(inventories: Iterable[Inventory | None]) -> Iterator[str]:
-    """The PersistentVolumes whose files are copied, exported or on a data disk. For the others, Talos uses the same storage as K3s."""
-    for inventory in inventories:
-        if isinstance(inventory, AppInventory):
-            yield from (volume.volume for volume in inventory.volumes if volume.disk or volume in inventory.copied)
-            yield from (volume for cluster in inventory.replicated for volume in cluster.volumes)
-
-
-def _copied_folders(inventories: Iterable[Inventory | None]) -> Iterator[tuple[str, str]]:
-    """The folders of nodes that are copied or exported, each with the workloads for which it is."""
-    for inventory in inventories:
-        if isinstance(inventory, AppInventory):
-            members = [f"{member.kind} {member.namespace}/{member.name}" for member in inventory.members]
-            yield from ((volume.folder, member) for volume in inventory.folders for member in members)
+def _was_copied(data: Data, inventory: Inventory | None) -> bool:
+    """Whether an app copies or exports this data, or takes its disk along. For its other volumes, Talos uses the same storage as K3s."""
+    if not isinstance(inventory, AppInventory):
+        return False
+    if data.volume:
+        own = (volume.volume for volume in inventory.volumes if volume.disk or volume in inventory.copied)
+        return data.volume in own or any(data.volume in cluster.volumes for cluster in inventory.replicated)
+    members = (f"{member.kind} {member.namespace}/{member.name}" for member in inventory.members)
+    return data.user in members and any(volume.folder == data.name for volume in inventory.folders)
 
 
 def _left_behind(plan: Plan | None, apps: Iterable[str]) -> Iterator[tuple[str, str]]:

@@ -16,7 +16,7 @@ from portkey_migrate.commands.report.failures import Failure
 from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
-from portkey_migrate.commands.report.status import app_facts, serving, status_page
+from portkey_migrate.commands.report.status import app_facts, next_commands, serving, status_page
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.core.errors import Blocked, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.core.model import Change, Ref
@@ -338,6 +338,19 @@ def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snap
     assert facts["rollback"] == "No rollback is possible since 14:02:07: K3s has ended with metal0, and its disks are destroyed"
     page = team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC)
     assert page.rollback == ("No app can be rolled back, because the disks of K3s are destroyed.",)
+
+
+def test_app_can_return_after_one_of_two_machines_was_erased(snapshots, now):
+    snapshot = snapshots["handover-in-the-soak"]()
+    nodes = [Subject("node", name, state, 1, "convert", since=now) for name, state in (("metal0", "drained"), ("metal1", "joined"))]
+    facts, _ = _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes], k3s_is_destroyed=True), now)
+    assert facts["back"] == "with migrate rollback"
+
+
+def test_committed_app_does_not_advise_to_finish_while_a_phase_is_open(snapshots, now):
+    app = status_page.build(snapshots["handover-in-the-soak"](), state_folder="state/", now=now, tz=UTC).apps[0]._replace(symbol="✔")
+    statuses = [app, app._replace(subject="phase/4-apps", symbol="○")]
+    assert next_commands.commands(statuses, {}, app.subject, locked=False)[0][0] == "migrate advance"
 
 
 def _with_rows_changed(snapshot, change):

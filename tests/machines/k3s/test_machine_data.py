@@ -159,6 +159,12 @@ def test_volume_counts_as_saved_only_after_its_files_were_copied(all_at_once, st
     assert run(context).verdict == verdict
 
 
+def test_question_names_the_apps_whose_way_back_leaves_with_the_machine():
+    context = context_of([local("metal2")])
+    context.migration.recorded, context.migration.reached = lambda _: inventory("local-path"), lambda *_: True
+    assert run(context).values[FOR_THE_QUESTION] == "Without the volumes on metal2, notes cannot return to K3s."
+
+
 def test_claim_that_got_another_volume_after_its_copy_is_not_saved():
     context = context_of([local("metal2", name="pvc-2")])
     context.migration.recorded, context.migration.reached = lambda _: inventory("local-path"), lambda *_: True

@@ -22,8 +22,12 @@ ELSEWHERE = ("migrate state restore", "if it has begun on another computer")
 UNTRUSTED = (("migrate trust", "shows what commands would do with this journal, then asks whether to trust it"),)
 
 
-def commands(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], *, locked: bool, can_return: bool = True) -> Commands:
+def commands(
+    everything: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], only: str = "", *, locked: bool, can_return: bool = True
+) -> Commands:
     """In this order: unfinished moves, subjects ready for the next step, failures, the next phase. `can_return`: K3s can start again."""
+    statuses = [status for status in everything if only in ("", status.subject)]
+    moving = {id_: move for id_, move in moving.items() if only in ("", id_)}
     if locked:
         return [("migrate status", "another command is still running")]
     if FINISH_TASK in moving:
@@ -31,10 +35,9 @@ def commands(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransit
     if any(one.subject == FINISH_TASK and one.symbol == "✔" for one in statuses):
         return [("migrate guard", "checks that the apps answer")]
     statuses = [one for one in statuses if one.subject != FINISH_TASK]
+    of_plan = _plan(statuses) and _plan(everything)  # one subject that is done does not end the plan
     together = _all_at_once(statuses, moving, can_return=can_return)
-    return (
-        together or _unfinished(statuses, moving) or _ready(statuses, due=True) or _failed(statuses) or _ready(statuses, due=False) or _plan(statuses)
-    )
+    return together or _unfinished(statuses, moving) or _ready(statuses, due=True) or _failed(statuses) or _ready(statuses, due=False) or of_plan
 
 
 def _all_at_once(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], *, can_return: bool) -> Commands:

@@ -124,7 +124,10 @@ def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransiti
         how = "with migrate rollback all" if subject.strategy == ALL_AT_ONCE else "with migrate rollback"
         how = "by hand" if subject.method == ADOPTED else how
         how = f"after {end.needs} was rolled back" if end is not None and end.needs else how
-        return "not possible" if k3s_is_destroyed(snapshot) else how
+        if k3s_is_destroyed(snapshot) and (subject.strategy == ALL_AT_ONCE or last_machine(snapshot) is not None):
+            return "not possible"
+        # A machine is erased only after the commit of each app that had data on it.
+        return "if K3s has its volumes" if snapshot.k3s_is_destroyed and (subject.method, subject.state) == ("copy", "committed") else how
     if moving is None:
         return "" if snapshot.means(subject, "first") else "still on K3s"
     return "with migrate rollback" if moving.transition.outcome == "parked" else "automatic if a step fails"

@@ -58,8 +58,6 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     if guard is not None and not snapshot.untrusted and not snapshot.finish:
         statuses = [_with_changes(one, *since_last_rollback(guard.changes.get(one.subject), known[one.subject].moves()), tz) for one in statuses]
     apps = [one for one in statuses if one.subject.startswith("app/")]
-    chosen = [one for one in statuses if one.subject == only] if only else statuses
-    moves = {id_: move for id_, move in moving.items() if id_ == only} if only else moving
     found = {id_: guard.still_wrong(id_, known[id_].moves()) for id_ in known} if guard and guard.wrong and not snapshot.untrusted else {}
     report = Report(
         plan=str(snapshot.plan.get("name", "")),
@@ -75,7 +73,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         others=[one for one in statuses if not one.subject.startswith(("app/", "phase/")) and (one.symbol != "○" or one.subject == only)],
         totals={kind: dict(states) for kind, states in snapshot.totals.items()},
         serving=serving_,
-        next=next_commands.commands(chosen, moves, locked=locked, can_return=not snapshot.k3s_is_destroyed)
+        next=next_commands.commands(statuses, moving, only, locked=locked, can_return=not snapshot.k3s_is_destroyed)
         if not snapshot.untrusted
         else list(next_commands.UNTRUSTED),
         holder=_holder(snapshot.operator) if locked else {},

@@ -36,7 +36,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
         if observed.object is None or observed.deleting:
             missing.append(f"{ref} is {'being deleted' if observed.deleting else 'missing'}")
         elif ref.kind == "PersistentVolume" and (node := only_node(observed.object)) and node not in names:
-            missing.append(f"{ref} is on the disk of {node}, which is not part of K3s: roll back that node first")
+            missing.append(f"{ref} is on the disk of {node}, which is not part of K3s: roll back that node first, unless its disk was erased")
     for quota in (one for namespace in inventory.namespaces for one in context.list("source", "ResourceQuota", namespace)):
         foreign = quota["metadata"]["name"] != of_app(FENCE, inventory.own_name) or not value_at(quota, MADE_BY_FIELD)
         if foreign and str(value_at(quota, "spec.hard.pods")) == "0":

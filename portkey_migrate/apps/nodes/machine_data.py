@@ -52,6 +52,7 @@ _PLATFORM_FOLDERS = (
     "/usr/sbin",
     "/usr/share/ca-certificates",
     "/usr/src",
+    "/var/lib/akri",
     "/var/lib/calico",
     "/var/lib/cni",
     "/var/lib/containerd",

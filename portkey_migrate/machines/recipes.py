@@ -91,7 +91,7 @@ def _against_a_start_of_talos(machine: NodeInventory) -> str:
 def convert(node: Node, machine: NodeInventory) -> Recipe:
     """The order in which a server leaves K3s depends on the number of servers (facts/k3s#order-of-a-conversion)."""
     return {
-        "drained": _empty(node.name, machine),
+        "drained": _empty(node, machine),
         "removed": _leave_k3s(node, machine),
         "detached": keep_k3s_disk(node, machine),
         "installed": [
@@ -123,13 +123,13 @@ def undo_conversion(node: Node, machine: NodeInventory) -> Recipe:
     }
 
 
-def _empty(name: str, machine: NodeInventory) -> list[Item]:
+def _empty(node: Node, machine: NodeInventory) -> list[Item]:
     """Moves the Pods to other nodes. On the last K3s server nothing is left to move."""
+    name = node.name
     if machine.is_last_server:
-        question = (
-            f"{name} is the last K3s server, so K3s ends now. Its disk with K3s' database is kept. Before an app can be rolled back, "
-            f"`migrate rollback node {name}` has to start K3s again."
-        )
+        kept = f"is kept. Before an app can be rolled back, `migrate rollback node {name}` has to start K3s again"
+        fate = "is erased after one more question. Then no app can be rolled back" if _destroys_k3s(node, machine) else kept
+        question = f"{name} is the last K3s server, so K3s ends now. Its disk with K3s' database {fate}."
         return [Check("k3s-serves-nothing"), Check("everything-is-assigned"), Confirm(question, typed=True)]
     return [
         Confirm(f"{name} leaves K3s and becomes a Talos machine. Its Pods move to other nodes of K3s. Continue?"),

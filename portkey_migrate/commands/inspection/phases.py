@@ -143,7 +143,7 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
         yield Item({"task": "clients-use-new-addresses", "ask": question})
     if machines:
         question = (
-            f"K3s ends when {machines[-1]} is converted. To roll back an app after that, K3s has to be started first. Does each app work on Talos?"
+            f"K3s ends when {machines[-1]} is converted. After that, an app can return only if the disk of K3s was kept. Does each app work on Talos?"
         )
         yield Item({"task": "k3s-may-end", "ask": question})
         yield from _joined(machines)

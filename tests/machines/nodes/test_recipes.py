@@ -136,3 +136,9 @@ def test_rollback_from_a_second_disk_asks_for_the_boot_order(method, disk, names
     (question,) = [item.question for item in back if isinstance(item, Question)]
     assert ("first in the boot order" in question) == names_order
     assert ("wipefs" in question) == ("wipefs --all /dev/disk/by-id/ata-1" in question) == names_command
+
+
+@pytest.mark.parametrize(("install_disk", "fate"), [("/dev/sdb", "is kept"), ("", "is erased")])
+def test_question_for_the_last_server_says_what_becomes_of_its_disk(install_disk: str, fate: str) -> None:
+    attic = Node("attic", 0, "controlplane", install_disk=install_disk)
+    assert fate in repr(methods.METHODS["convert"].forward(attic, machine(1))["drained"][-1])

@@ -1,9 +1,11 @@
 """The checks and steps that convert one machine, called one by one and without a cluster."""
 
+from contextlib import suppress
 from dataclasses import asdict
 from json import dumps, loads
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Cluster, Node, Observation, Plan
 from portkey_migrate.machines.talos.steps import ApplyConfig, MakeSecrets
@@ -75,8 +77,13 @@ class Conversion:
         change = Change(step.ref(self.context), None if step is not self.step else {}, {}, loads(dumps(step.sent_only(self.context))))
         self.context.systems["talos"].send(change, Observation(None), "1.1#1")
 
+    def _runs_from_its_disk(self):
+        """A machine that is starting can answer one question and miss the next. The engine then asks again too."""
+        with suppress(Unreachable):
+            return self.check("talos-runs-from-its-disk").passes
+
     def install(self):
         for step in (MakeSecrets(), self.step):
             assert [result.message for result in map(self.check, step.required_checks) if not result.passes] == []
             self.send(step)
-        wait_for("Talos on its disk", lambda: self.check("talos-runs-from-its-disk").passes)
+        wait_for("Talos on its disk", self._runs_from_its_disk)

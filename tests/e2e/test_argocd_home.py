@@ -82,7 +82,8 @@ def prepare_argo_cd(home):
 
 
 def move_all_apps(home):
-    advance_until(home, lambda _: nodes(home)["wiki"] == "loft")
+    advance_until(home, lambda printed: "app/wiki is prepared" in printed)
+    home.do("advance app wiki --to protected")
     with broken_chart(home):
         assert "this chart is broken" in home.do("advance app wiki --to committed", status=None)
     advance_until(home, lambda _: automated(home.target) == {*APPS})

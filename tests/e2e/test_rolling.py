@@ -50,8 +50,7 @@ def test_four_apps_move_and_come_back_although_migrate_is_killed(case, tmp_path)
     case.init()
     case.migrate("lint")
 
-    advance_until(case, lambda state: state["blog"] == state["shop"] == "committed")
-    case.migrate("advance app notes --to prepared -y")
+    advance_until(case, lambda state: state["notes"] == "prepared")
     case.kill_in_downtime("advance app notes -y", after_step="scale-to-0")
     (notes,) = (app for app in case.json("status")["apps"] if app["subject"] == "app/notes")
     assert notes["downSince"]

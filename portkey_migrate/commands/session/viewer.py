@@ -107,7 +107,7 @@ class Viewer:
             self.subjects.new_context, self._reads_all_namespaces = sharing(all_namespaces=True), True
 
     def _checks_of_k3s(self, context: Context) -> list[checks.CheckDefinition]:
-        """Of `plan-can-finish`, only the order is new here. It blocks if a machine is at stake.
+        """`plan-can-finish` only follows the order here, because other checks show the rest. It only warns if the plan converts no machine.
 
         What is unassigned keeps no app from moving once Talos exists, or if the operator ends K3s after a task with that check.
         """

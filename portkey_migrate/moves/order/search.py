@@ -14,7 +14,7 @@ from portkey_migrate.moves.order.room import PODS, Group, ObstacleError, Room, i
 
 _MOST_TRIED = 8
 _EFFORT = 600  # divided by the machines and the apps, it gives the choices that are tried at each step
-_FEW_WAVES = 4
+_FEW_WAVES = 4  # with soaks of 48 hours, these and their moves take less than ten days
 
 
 class Wave(NamedTuple):
@@ -53,7 +53,7 @@ class _Begun(NamedTuple):
 
     @property
     def prospects(self) -> tuple[frozenset[str], frozenset[str]]:
-        """Orders with the same prospects can go on alike."""
+        """The machines of Talos and the apps that are left. Of the orders that agree in both, only the best one is continued."""
         return frozenset(self.room.talos.free), self.room.uncommitted
 
 

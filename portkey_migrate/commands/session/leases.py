@@ -364,6 +364,8 @@ class Leases:
         """A Lease that stays held does no harm: it expires, and this folder can take it at once. K3s is last, because it is taken first."""
         for side, cluster in reversed(self._clusters.items()):
             with suppress(MigrateError, SendError):
+                if cluster.silence and side == "target" and is_finished(self.journal):
+                    self._renew(cluster)  # `finish` can restart its API servers, and no later command would delete the Lease
                 if cluster.written is None or cluster.silence or self._lost is not None or side not in self.journal.pins():
                     continue
                 if not is_under_way(self.journal):

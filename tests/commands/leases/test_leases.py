@@ -275,3 +275,14 @@ def test_thread_repeats_its_job_until_the_end():
     with RealTasks().repeating(runs.release, 0.001):
         assert all(runs.acquire(timeout=60) for _ in range(3))
     assert "repeating" not in [thread.name for thread in threading.enumerate()]
+
+
+def test_finish_deletes_the_lease_of_a_talos_that_has_missed_the_last_renewal(home, anna, monkeypatch):
+    with anna.command() as leases:
+        leases.hold(home.connected())
+        change(leases, "b")
+        home.kubes["target"].is_silent = True
+        anna.renew()
+        home.kubes["target"].is_silent = False
+        monkeypatch.setattr("portkey_migrate.commands.session.leases.is_finished", lambda _: True)
+    assert [home.lease(side) for side in SIDES] == [None, None]

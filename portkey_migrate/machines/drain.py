@@ -146,7 +146,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
     if down := interrupted_apps(context, "source", context.node.name):
         values[FOR_THE_QUESTION] = f"Requests to {listed(down)} can fail until their Pods run again."
-    if refused and context.plan is not None and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
+    if refused and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
         return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:
         apps = sorted({name for pod, _ in refused for name in apps_of_pod(context, "source", pod) or [str(pod["metadata"]["namespace"])]})
@@ -187,8 +187,6 @@ def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:
 def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: Node, context: Context) -> dict[str, str]:
     """The apps that may not be down now, and when they may. `restarted`: Pods with their sides. Raises `Blocked` if the app of one is unknown."""
     plan = context.plan
-    if plan is None:
-        return {}
     windows = {app.name: app.window for app in plan.apps.values() if app.window and app.name not in node.restart_any_time}
     closed = {app: window.text for app, window in windows.items() if next_opening(window, plan.timezone, context.now()) is not None}
     if not closed:

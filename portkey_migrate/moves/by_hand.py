@@ -90,7 +90,7 @@ def read_adopted(app: App, context: Context) -> AppInventory:
         secrets=(),
         source_address="",
         target_address="",
-        platforms=context.plan.platforms if context.plan is not None else {},
+        platforms=context.plan.platforms,
         owned=tuple(map(str, assigned.owned)),
         shared=tuple(map(str, assigned.shared)),
         own_name=own_name(app.name),
@@ -156,7 +156,6 @@ def _keys_of(inventory: AppInventory | None) -> list[ObjectKey]:
 def _on_talos(app: App, workloads: Collection[ObjectKey], context: Context) -> Assignment:
     """The objects of Talos, with this app alone. `workloads`: those that it had on K3s; without any, the plan selects them."""
     plan = _as_if_talos_were_k3s(context).plan
-    assert plan is not None  # noqa: S101 (an app comes from a plan)
     if workloads:
         app = replace(app, members=(), select=tuple(Selector(key.namespace, names=(f"{key.kind}/{key.name}",)) for key in workloads))
     cluster = read_cluster(context, "target")
@@ -174,7 +173,7 @@ def _as_the_apps_own(manifest: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def _as_if_talos_were_k3s(context: Context) -> Context:
     """Discovery reads the side `source`."""
-    plan = replace(context.plan, source=context.plan.target) if context.plan is not None else None
+    plan = replace(context.plan, source=context.plan.target)
     systems = dict.fromkeys(("source", "target"), context.systems["target"])
     products = dict.fromkeys(systems, context.products.get("target", ()))
     return Context(

@@ -33,7 +33,7 @@ from portkey_migrate.traffic.routes import read_hosts
 
 def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     """The objects of an app. Raises `Blocked` if its method cannot move them. `data`: what the method guarantees about data."""
-    products = context.plan.platforms if context.plan is not None else {}
+    products = context.plan.platforms
     source, target = platforms.clusters_of(products)
     try:
         require_all_kinds(context)

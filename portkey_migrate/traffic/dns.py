@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Side, Task, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
@@ -62,8 +62,7 @@ class Name:
 
 def address_task(context: Context) -> tuple[str, bool]:
     """The name of the task that moves the address of the ingress, or "", and whether it is done."""
-    tasks = context.plan.tasks if context.plan is not None else {}
-    name = next((name for name, task in tasks.items() if task.method == MOVE_INGRESS_ADDRESS), "")
+    name = next((name for name, task in context.plan.tasks.items() if task.method == MOVE_INGRESS_ADDRESS), "")
     return name, bool(name) and context.migration.reached(f"task/{name}", "done")
 
 
@@ -95,8 +94,7 @@ def _holders_of_nodes(context: Context, sides: Sequence[str], *, talos_has_an_ad
 
     If the ingress controller of Talos publishes no address, it may listen on the nodes themselves, which only the operator knows.
     """
-    machines = context.plan.nodes.values() if context.plan is not None else ()
-    converted = {machine.name for machine in machines if machine.new is None and talos_has_an_address}
+    converted = {machine.name for machine in context.plan.nodes.values() if machine.new is None and talos_has_an_address}
     return {
         str(entry["address"]): "source" if side == "source" or node["metadata"]["name"] in converted else ""
         for side in sides
@@ -145,8 +143,6 @@ def no_name_needs_talos(context: Context) -> CheckResult:
 @check(real_case=_REAL_CASE, when="moving", sources=_SOURCES)
 def no_name_ends_with_k3s(context: Context) -> CheckResult:
     """No host name of an app leads to an address that ends with K3s. The operator confirms each name that leads to neither cluster."""
-    if context.plan is None:
-        return unknown("the apps of the plan are not known here")
     if context.machine is not None and not context.machine.is_last_server:
         return _no_name_leads_to_the_machine(context, context.machine.address)
     if context.machine is not None and not all(context.migration.reached(f"app/{name}", "committed") for name in context.plan.apps):
@@ -166,7 +162,7 @@ def no_name_ends_with_k3s(context: Context) -> CheckResult:
 def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult:
     """ServiceLB serves at the address of each node, and stops when the node leaves K3s."""
     inventories = []
-    for app in context.plan.apps if context.plan is not None and address else ():
+    for app in context.plan.apps if address else ():
         with suppress(Blocked):  # `plan-can-finish` names an app that cannot be read
             inventories.append(context.migration.recorded(f"app/{app}") or context.migration.expected(f"app/{app}"))
     names = look_up(context, (inventory for inventory in inventories if isinstance(inventory, AppInventory)), as_recorded=True)

@@ -94,7 +94,7 @@ def _at_listeners(key: ObjectKey, rule: RouteRule, assignment: Assignment, conte
 
 def _replaced_class(context: Context) -> str:
     """The IngressClass of the controller that the plan names for K3s, if it names another one for Talos. Its Ingresses change their class."""
-    source, target = (cluster.ingress.ingress_class for cluster in platforms.clusters_of(context.plan.platforms if context.plan is not None else {}))
+    source, target = (cluster.ingress.ingress_class for cluster in platforms.clusters_of(context.plan.platforms))
     return f"IngressClass//{source}" if source and target and source != target else ""
 
 
@@ -157,7 +157,7 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
 
 def _brought_by_tasks(context: Context) -> Iterator[str]:
     """A release with the values of K3s creates the IngressClass that it has there, unless the task names another one."""
-    tasks = list(context.plan.tasks.values()) if context.plan is not None else []
+    tasks = list(context.plan.tasks.values())
     yield from map(str, carried_settings(tasks))
     for installation in (found for task in tasks for found in helm.installations(task.commands.run)):
         if name := installation.overrides.get("controller.ingressClassResource.name"):

@@ -13,6 +13,7 @@ from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.traffic.earlier_releases.names import CLOSED
 from portkey_migrate.traffic.earlier_releases.traefik import TraefikCloseRoute, TraefikRoute
 from tests.support.fake_cluster import FakeCluster
+from tests.support.journals import EMPTY_PLAN
 
 NAMESPACE = Ref("source", "Namespace", "", "media")
 LABEL = r"metadata.labels.portkey-migrate\.io/fence-films"
@@ -20,7 +21,7 @@ CLOSE = LabelFence("source", "media", on=True, own_name="films")
 
 
 def context(**changes):
-    return Context("app/films", "pm-0000-1", None, {"source": FakeCluster()}, None, None, migration=NothingBegun(), **changes)
+    return Context("app/films", "pm-0000-1", None, {"source": FakeCluster()}, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), **changes)
 
 
 def test_label_never_creates_its_namespace():

@@ -23,6 +23,7 @@ from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
 from tests.support.fake_clock import FakeClock
 from tests.support.fake_cluster import all_objects
+from tests.support.journals import EMPTY_PLAN
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
 START = Row(1, 3, "scale-up", {"effect": "starts:target"}, attempt=1)
@@ -74,7 +75,9 @@ class Home:
         inventory = AppInventory(
             (), (Member("Deployment", "shop", self.replicas, "shop"),), (), (), "", "", volumes=(Volume("shop", "data", "pv", "1Gi", ""),)
         )
-        return Context("app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, migration=NothingBegun(), identity=systems)
+        return Context(
+            "app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, plan=EMPTY_PLAN, migration=NothingBegun(), identity=systems
+        )
 
     def move(self):
         self.recorded += [Row(1, 2, "both-sides-are-recorded", {}, result=both_sides_are_recorded(self.context())), START]

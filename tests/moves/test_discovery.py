@@ -17,8 +17,9 @@ DEPLOYMENT, INGRESS, SERVICE = ("Deployment", "speedtest", "speedtest"), ("Ingre
 
 def _as_recorded_by_hand(inventory: AppInventory) -> AppInventory:
     assert (inventory.has_relays, [relay.name for relay in inventory.relays]) == (True, ["speedtest"])
+    assert inventory.platforms == {"source": {}, "target": {}}
     hosts = tuple(replace(host, source_address="", target_address="") for host in inventory.hosts)
-    return replace(inventory, owned=(), versions=(), hosts=hosts, traffic=INVENTORY.traffic, relays=INVENTORY.relays)
+    return replace(inventory, owned=(), versions=(), platforms={}, hosts=hosts, traffic=INVENTORY.traffic, relays=INVENTORY.relays)
 
 
 def test_inventory_is_read_from_the_source(clusters: Clusters) -> None:

@@ -7,6 +7,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Volume
 from tests.support.fake_cluster import FakeCluster
 from tests.support.inventories import make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 
 class Cluster(FakeCluster):
@@ -57,7 +58,16 @@ def context_of(on_k3s, on_talos=(), gitops="flux", **settings):
     inventory = make_inventory("notes", Volume("notes", "data", "old", "1Gi", "longhorn", way="copy", **settings), backup=True)
     inventory = replace(inventory, deployed_by=("Kustomization/flux-system/notes",))
     return Context(
-        "app/notes", "pm", None, systems, None, None, inventory=inventory, migration=NothingBegun(), products=dict.fromkeys(systems, (gitops,))
+        "app/notes",
+        "pm",
+        None,
+        systems,
+        None,
+        None,
+        inventory=inventory,
+        plan=EMPTY_PLAN,
+        migration=NothingBegun(),
+        products=dict.fromkeys(systems, (gitops,)),
     )
 
 

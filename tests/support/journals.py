@@ -8,6 +8,7 @@ from portkey_migrate.core.model import App, Change, Cluster, Phase, PhaseItem, P
 
 STATES = ("planned", "prepared", "started", "routed", "protected", "committed", "reclaimed")
 CHANGE = Change(Ref("source", "Deployment", "a", "a"), {"spec.replicas": 1}, {"spec.replicas": 0})
+EMPTY_PLAN = Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", "")
 
 
 class FixedIds:

@@ -20,6 +20,7 @@ from portkey_migrate.traffic.earlier_releases.names import key_path, key_url
 from tests.support.fake_clock import FakeClock, clock_of_checks
 from tests.support.fake_cluster import FakeCluster
 from tests.support.inventories import make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 APP = App("speedtest", "stateless", ("speedtest",), 300.0, 0.0)
 INVENTORY = make_inventory(
@@ -149,7 +150,7 @@ class Clusters:
         context = Context(
             "app/speedtest", KEY, self.clock, {"source": self.source, "target": self.target}, self.fetch,
             lambda *_: pytest.fail("no check runs a command"), APP, None, self.inventory, self.changes, identity=self.identity,
-            migration=NothingBegun(),
+            plan=EMPTY_PLAN, migration=NothingBegun(),
             observations=self.observations, products=platforms.names(self.inventory.platforms if self.inventory is not None else {}),
         )  # fmt: skip
         context.migration.planned_calls = lambda: planned_calls

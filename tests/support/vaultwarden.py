@@ -17,6 +17,7 @@ from portkey_migrate.core.ports import HttpReply
 from tests.support.fake_clock import FakeClock, clock_of_checks
 from tests.support.fake_cluster import FakeCluster
 from tests.support.inventories import make_image, make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 DIGEST = "sha256:84fd8a47f58d79a1ad824c27be0a9492750c0fa5216b35c749863093bfa3c3d7"
 IMAGE = f"ghcr.io/dani-garcia/vaultwarden:1.34.3@{DIGEST}"
@@ -101,7 +102,7 @@ class Clusters:
         return Context(
             f"app/{NAME}", KEY, self.clock, {"source": self.source, "target": self.target, "ceph": self.ceph}, lambda *_: self.reply,
             lambda *_: pytest.fail("no check runs a command"), self.app, None, self.inventory, self.changes, results=self.results,
-            migration=NothingBegun(),
+            plan=EMPTY_PLAN, migration=NothingBegun(),
             observations=self.observations, products=platforms.names(self.inventory.platforms),
         )  # fmt: skip
 

@@ -16,7 +16,7 @@ def apps_of_pod(context: Context, side: str, pod: Object) -> tuple[str, ...]:
 
     The assignment answers for K3s. The recorded inventories answer for Talos, also while K3s is off.
     """
-    if context.plan is None or carries_traffic(pod):
+    if carries_traffic(pod):
         return ()
     if side == "source":
         return _assigned_apps(read_assignment(context), pod)
@@ -26,7 +26,7 @@ def apps_of_pod(context: Context, side: str, pod: Object) -> tuple[str, ...]:
 def interrupted_apps(context: Context, side: str, node: str) -> list[str]:
     """The apps that are down while a drain moves the Pods of a node, in the order of the plan."""
     down = {app for pod in interrupted_pods(context.list(side, "Pod"), node) for app in apps_of_pod(context, side, pod)}
-    return [app for app in context.plan.apps if app in down] if context.plan is not None else []
+    return [app for app in context.plan.apps if app in down]
 
 
 def _assigned_apps(assignment: Assignment, pod: Object) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment, assign
 from portkey_migrate.apps.assignment.objects import CLAIM, read_cluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import App, AppInventory, Cluster, Plan
+from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.text import listed
@@ -18,7 +18,7 @@ from portkey_migrate.core.text import listed
 
 def read_assignment(context: Context, app: App | None = None) -> Assignment:
     """Where each object of K3s belongs. `app`: one that has to be among the apps, even if the plan does not have it."""
-    plan = context.plan or Plan("", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, {}, (), {}, "", "")
+    plan = context.plan
     name = "assignment"
     if app is not None and app.name not in plan.apps:
         plan, name = replace(plan, apps={**plan.apps, app.name: app}), f"assignment with {app}"
@@ -60,7 +60,7 @@ def _recorded_objects(context: Context, *, with_shared: bool = True) -> Mapping[
 
     A shared object would look like the app's own to the apps that have not begun.
     """
-    begun = (name for name in (context.plan.apps if context.plan is not None else ()) if context.migration.reached(f"app/{name}", "prepared"))
+    begun = (name for name in context.plan.apps if context.migration.reached(f"app/{name}", "prepared"))
     inventories = {name: context.migration.recorded(f"app/{name}") for name in begun}
     return {
         name: frozenset(_objects_of(inventory)).difference(() if with_shared else map(ObjectKey.parse, inventory.shared))

@@ -28,7 +28,7 @@ _LOOK_AGAIN = {RETRY_AFTER: 2.0}
 
 def engine_of(context: Context) -> GitOps:
     """The GitOps engine that the plan names for Talos."""
-    return clusters_of(context.plan.platforms if context.plan is not None else {})[1].gitops
+    return clusters_of(context.plan.platforms)[1].gitops
 
 
 # ---- the task ----

@@ -198,7 +198,7 @@ def route_servers(context: Context, side: Side, objects_of: Callable[[str], Sequ
     def read() -> RouteServers:
         if side not in context.systems:
             return RouteServers(lambda _: (), "", "")
-        planned = context.inventory.platforms if context.inventory is not None else context.plan.platforms if context.plan is not None else {}
+        planned = context.inventory.platforms if context.inventory is not None else context.plan.platforms
         product = planned.get(side, {}).get("ingress", _DEFAULT_PRODUCT)
         return RouteServers(objects_of or (lambda kind: readable(context, side, kind) or ()), product, controller_address(context, side, product))
 

@@ -124,7 +124,7 @@ def _serves_a_log(context: Context, side: str, node: str) -> bool:
 
 def _is_converted(context: Context, side: str, node: str) -> bool:
     """Whether `migrate` has taken this machine from K3s. It was switched off for that, so nothing that ran there can write again."""
-    return side == "source" and context.plan is not None and node in context.plan.nodes and context.migration.reached(f"node/{node}", "removed")
+    return side == "source" and node in context.plan.nodes and context.migration.reached(f"node/{node}", "removed")
 
 
 def recorded_nodes(context: Context, side: str) -> list[str]:

@@ -54,7 +54,7 @@ def named_nodes(spec: Mapping[str, Any]) -> set[str]:
 
 def with_node_names(context: Context, kind: str, workload: Any) -> Any:
     """A workload whose Pods name the nodes of Talos that stand for those of K3s, unless GitOps would set that back at the commit."""
-    names, app = context.plan.node_names if context.plan is not None else {}, context.inventory
+    names, app = context.plan.node_names, context.inventory
     is_from_git = app and ((app.deployed_by and context.uses("target", FLUX)) or (app.applications and context.uses("target", ARGOCD)))
     return renamed(kind, workload, names) if names and not is_from_git else workload
 

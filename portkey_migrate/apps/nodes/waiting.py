@@ -15,7 +15,7 @@ WAITS = "the app has no node on K3s since a drain, as the plan accepts"
 
 def before_the_drain(context: Context) -> Mapping[str, Any]:
     """The `answers` of the app, and the `digests` of its images. Empty unless the app waits now."""
-    if context.plan is None or context.inventory is None:
+    if context.inventory is None:
         return {}
     nodes = (f"node/{name}" for name, node in context.plan.nodes.items() if node.accept_waiting)
     results = (context.migration.passed_entry_check(node, "waiting-apps-can-move") for node in nodes if context.migration.reached(node, "drained"))

@@ -33,7 +33,7 @@ def objects_to_copy(names: Iterable[str], inventory: AppInventory, context: Cont
 
 def refuse_unlisted_kinds(inventory: AppInventory, context: Context) -> None:
     """An unknown custom resource may act outside the cluster, such as one that creates a DNS record or a cloud database."""
-    allowed = (*(context.plan.copy_kinds if context.plan is not None else ()), *(member.kind for member in inventory.members))
+    allowed = (*context.plan.copy_kinds, *(member.kind for member in inventory.members))
     unlisted = [name for name in (*inventory.owned, *inventory.shared) if is_unknown(kind_in(name)) and kind_in(name) not in allowed]
     if unlisted:
         kinds = ", ".join(dict.fromkeys(map(kind_in, unlisted)))

@@ -178,7 +178,7 @@ def kinds_are_served(context: Context) -> CheckResult:
     examples = {name.partition("/")[0]: name for name in reversed(list(_created_objects(context)))}
     custom = sorted(kind for kind in examples if not is_kubernetes_group(group_and_kind(kind)[0]))
     if not context.has_target:
-        if context.plan is None or context.plan.all_at_once is None or not custom:
+        if context.plan.all_at_once is None or not custom:
             return skip("the target does not exist yet", cluster="target")
         fix = "let a task of the plan install their definitions on Talos, or add the objects to the app's `leave-behind`"
         return warn(f"the app can start on Talos only if that serves {listed(custom)}", fix, cluster="target")

@@ -65,7 +65,7 @@ def settings_are_on_target(context: Context) -> CheckResult:
     needed = set(_named_settings(keys, read_assignment(context, context.app))).difference(keys) if keys else set()
     needed -= carried_settings(context.tasks_ahead)
     if not context.has_target:
-        tasks = list(context.plan.tasks.values()) if context.plan is not None else []
+        tasks = list(context.plan.tasks.values())
         has_keys = any(task.method == GITOPS_KEYS for task in tasks)
         if unplanned := sorted(str(key) for key in needed - carried_settings(tasks) if not (has_keys and key.kind == "Secret")):
             return warn(f"the app needs {listed(unplanned)} on Talos", "unless a chart brings it, add it to `copies` of a task", cluster="target")

@@ -236,7 +236,7 @@ def downloads(task: Task) -> list[DownloadChart]:
 
 def _kubernetes(context: Context) -> str:
     """The version of Kubernetes in the plan; "": it names none, and Helm assumes its own."""
-    return context.plan.target.facts.get("kubernetes", "") if context.plan is not None else ""
+    return context.plan.target.facts.get("kubernetes", "")
 
 
 # ---- task `download-charts` ----

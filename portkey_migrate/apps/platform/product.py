@@ -125,17 +125,16 @@ def objects_on_talos(context: Context, kinds: Iterable[str]) -> ClusterObjects:
 def folder_request(context: Context, kinds: Iterable[str], *, is_live: bool = False) -> FolderRequest:
     """Once Talos has its root, a commit can take effect at once (`is_live`). From then on the folder has only what has moved."""
     require_all_kinds(context)
-    on_talos, migration, apps = objects_on_talos(context, kinds), context.migration, context.plan.apps if context.plan is not None else {}
+    on_talos, migration, apps = objects_on_talos(context, kinds), context.migration, context.plan.apps
     is_live = is_live or any(key.name == ROOT for key in on_talos)
     moved = {name for name in apps if migration.reached(f"app/{name}", "committed") and not migration.has_open_rollback(f"app/{name}")}
     waiting = {name for name in apps if (is_live and name not in moved) or migration.reached(f"app/{name}", "forgotten")}
-    planned = context.plan.tasks.values() if context.plan is not None else ()
-    tasks = [task for task in planned if not is_live or migration.reached(f"task/{task.name}", "done")]
+    tasks = [task for task in context.plan.tasks.values() if not is_live or migration.reached(f"task/{task.name}", "done")]
     return FolderRequest(read_assignment(context), on_talos, context.names("target"), installed_apps(context), waiting, tasks)
 
 
 def installed_apps(context: Context) -> set[str]:
-    return {name for name, app in (context.plan.apps if context.plan is not None else {}).items() if app.installed}
+    return {name for name, app in context.plan.apps.items() if app.installed}
 
 
 class Ingress(Product):

@@ -40,7 +40,7 @@ def waiting_for(context: Context, deployer: Ref, resuming_step: str, name_on_sou
     # Apps that are committed side by side would each wait for the other.
     committing = context.migration.other_users(deployer, resuming_step)
     waiting = set(shared.others)
-    for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
+    for subject in (f"app/{name}" for name in context.plan.apps):
         if (subject in committing or context.migration.reached(subject, "committed")) and not context.migration.has_open_rollback(subject):
             inventory = context.migration.recorded(subject)
             waiting -= objects_of(inventory) if isinstance(inventory, AppInventory) else set()

@@ -172,8 +172,8 @@ def _has_a_node(context: Context, spec: Spec) -> bool:
 def _expected(context: Context, node: Spec) -> Spec:
     """What Talos will have for a node of K3s. Another machine has neither its labels nor, unless the plan says so, its name."""
     name, plan = node["metadata"]["name"], context.plan
-    new_name = name if plan is None or name in plan.nodes else plan.node_names.get(name, "")
-    return {"metadata": {"name": new_name, "labels": labels_on_talos(node, new_name, is_converted=plan is not None and name in plan.nodes)}}
+    new_name = name if name in plan.nodes else plan.node_names.get(name, "")
+    return {"metadata": {"name": new_name, "labels": labels_on_talos(node, new_name, is_converted=name in plan.nodes)}}
 
 
 # ---- the nodes that will run the app ----
@@ -225,8 +225,7 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
 
 def _problems(context: Context, name: str, spec: Mapping[str, Any]) -> Iterator[CheckResult]:
     left_behind = folders_left_behind(context.app, context.plan) if context.app is not None else ()
-    zone = context.plan.timezone if context.plan is not None else "UTC"
-    set_zone = ["# in the app, replace the mount with:", f"env: [{{name: TZ, value: {zone}}}]"]
+    set_zone = ["# in the app, replace the mount with:", f"env: [{{name: TZ, value: {context.plan.timezone}}}]"]
     for volume in spec.get("volumes") or ():
         path = normpath(value_at(volume, "hostPath.path") or "/")
         if path == "/etc/localtime":

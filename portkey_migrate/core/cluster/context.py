@@ -40,10 +40,10 @@ class Context:
     changes: Mapping[str, Change] = field(default_factory=dict)  # step name → its change, from the forward transitions of this subject
     _: KW_ONLY
     migration: Migration
+    plan: Plan
     identity: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # side → (UID of kube-system, SHA-256 of the CA), as read now
     results: Mapping[str, Any] = field(default_factory=dict)  # check id → its newest result in this move
     rolling_back: bool = False  # part of a rollback
-    plan: Plan | None = None  # all apps and nodes, for checks that are about all of them
     observations: dict[str, Any] = field(default_factory=dict)  # what earlier checks observed, for comparison; kept in memory, never recorded
     node: Node | None = None
     machine: NodeInventory | None = None  # of a node, what `inventory` is of an app
@@ -126,8 +126,6 @@ class Context:
 
     def names(self, side: str) -> PlatformNames:
         """Where the plan says that the parts of a cluster's platform are."""
-        if self.plan is None:
-            return PlatformNames()
         return (self.plan.source if side == "source" else self.plan.target).names
 
     def application(self, side: Side, name: str) -> Ref:
@@ -202,7 +200,7 @@ def context_without_journal(subject: str, ports: Ports, systems: Mapping[str, Sy
 
 def begun_apps(context: Context, state: str = "") -> list[AppInventory]:
     """The recorded inventories of the apps of the plan. With `state`: of those that have reached it."""
-    subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
+    subjects = (f"app/{name}" for name in context.plan.apps)
     recorded = (context.migration.recorded(subject) for subject in subjects if not state or context.migration.reached(subject, state))
     return [inventory for inventory in recorded if isinstance(inventory, AppInventory)]
 

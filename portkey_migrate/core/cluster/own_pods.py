@@ -24,8 +24,7 @@ DEFAULT_IMAGES = {
 
 
 def helper_image(context: Context, purpose: str) -> str:
-    replaced = context.plan.helper_images if context.plan is not None else {}
-    return replaced.get(purpose, DEFAULT_IMAGES[purpose])
+    return context.plan.helper_images.get(purpose, DEFAULT_IMAGES[purpose])
 
 
 # ---- requests and limits ----

@@ -20,9 +20,9 @@ def minor(version: str) -> tuple[int, ...]:
     return (int(found[1]), int(found[2])) if found else ()
 
 
-def taken_over_address(plan: Plan | None) -> str:
+def taken_over_address(plan: Plan) -> str:
     """The virtual address of K3s that Talos gets at the end; "" if the plan does not ask for that."""
-    return plan.target.facts.get("takes_over_vip", "") if plan is not None else ""
+    return plan.target.facts.get("takes_over_vip", "")
 
 
 def version_problems(plan: Plan, node: Node) -> Iterator[str]:

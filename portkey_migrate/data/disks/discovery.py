@@ -61,7 +61,7 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
 def _target(app: App, node: str, context: Context) -> tuple[str, str]:
     """The name and the address of the machine to which the disks of a node are carried."""
     joined = {found["metadata"]["name"]: address_of(found) for found in context.list("target", "Node")} if context.has_target else {}
-    names, planned = (context.plan.node_names, context.plan.nodes) if context.plan is not None else ({}, {})
+    names, planned = context.plan.node_names, context.plan.nodes
     possible = sorted({*joined, *planned} - {node})
     if names.get(node) == node or (node not in names and len(possible) > 1):
         fix = f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}"

@@ -68,8 +68,6 @@ def k3s_objects_are_exported(context: Context) -> CheckResult:
 @check(scenario="export-key-lost", reads=("source",), sources="facts/restic#repositories")
 def everything_is_exported(context: Context) -> CheckResult:
     """All apps are stopped and exported, and the repository contains the objects of K3s."""
-    if context.plan is None:
-        return unknown("the plan is not known here", cluster="source")
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", EXPORTED)]
     if left:
         return block(f"not exported yet: {listed(left, _SHOWN)}", "migrate advance", cluster="source")
@@ -83,7 +81,7 @@ def everything_is_exported(context: Context) -> CheckResult:
 def downtime_is_within_limit(context: Context) -> CheckResult:
     """The expected downtime of all apps together is not longer than the plan allows."""
     plan = context.plan
-    if plan is None or plan.all_at_once is None:
+    if plan.all_at_once is None:
         return unknown("the plan is not known here", cluster="source")
     inventories = [context.migration.recorded(f"app/{name}") for name in plan.apps]
     has_backups = any(isinstance(one, AppInventory) and one.backups for one in inventories)
@@ -106,7 +104,7 @@ def only_k3s_runs(context: Context) -> CheckResult:
     """Every machine is back on K3s, so nothing on Talos uses the data of the app."""
     if "source" not in context.sides:
         return block("K3s does not run", "migrate rollback all", cluster="source")
-    left = [name for name in (context.plan.nodes if context.plan is not None else ()) if context.migration.reached(f"node/{name}", "detached")]
+    left = [name for name in context.plan.nodes if context.migration.reached(f"node/{name}", "detached")]
     if left:
         return block(f"{listed(left, _SHOWN)} became Talos machines", f"migrate rollback node {left[-1]}", cluster="source")
     return ok("all machines run K3s", cluster="source")

@@ -83,7 +83,7 @@ def k3s_removes_no_member(context: Context) -> CheckResult:
 
 def _last_server(context: Context) -> str:
     """The server that was the last one of K3s."""
-    machines = (context.migration.recorded(f"node/{name}") for name in (context.plan.nodes if context.plan is not None else ()))
+    machines = (context.migration.recorded(f"node/{name}") for name in context.plan.nodes)
     return next((one.name for one in machines if isinstance(one, NodeInventory) and one.is_last_server), "")
 
 

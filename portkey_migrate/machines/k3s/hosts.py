@@ -93,7 +93,7 @@ class StartAllOfK3s(StartK3s):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Systemd calls K3s active when its API answers. For that, a server can need others that are not back yet."""
-        result, nodes = super().verify(change, context), context.plan.nodes if context.plan is not None else ()
+        result, nodes = super().verify(change, context), context.plan.nodes
         if not result.passes or any(context.migration.reached(f"node/{name}", "removed") for name in nodes if name != self.node):
             return result
         unit = context.get(change.ref).object or {}
@@ -188,8 +188,6 @@ def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult])
     """The result for the node of the context, or the first failure among the machines of the plan that still run K3s."""
     if context.node is not None:
         return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
-    if context.plan is None:
-        return unknown("the machine is not known here", cluster="source")
     nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.migration.reached(f"node/{node.name}", "removed")]
     failures = (result for node in nodes if not (result := look(context, node)).passes)
     return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
@@ -232,7 +230,7 @@ def k3s_api_is_elsewhere(context: Context) -> CheckResult:
     own = value_at(context.get(Ref("source", "Node", "", node.name)).object, "status.addresses") or ()
     others = ready_servers(context, without=node.name)
     # With the server that is converted last, the kubeconfig has to be changed only once.
-    order = [name for name in (context.plan.nodes if context.plan is not None else ()) if name in others]
+    order = [name for name in context.plan.nodes if name in others]
     address = others[order[-1]] if order else machine.other_servers[-1]
     url = f"https://{f'[{address}]' if ':' in address else address}:{urlsplit(api['server']).port or 6443}"
     fix = f"set `server: {url}` in the kubeconfig of context {api['context']}"

@@ -35,9 +35,9 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     if node is None:
         return unknown("the node is not known here", cluster="source")
     # If everything moves at once, K3s ends with the first machine, and nothing can be read from the others any more.
-    machines = plan.k3s_machines if plan is not None and node.all_at_once else {node.name}
+    machines = plan.k3s_machines if node.all_at_once else {node.name}
     state = EXPORTED if node.all_at_once else "committed"
-    moved = [name for name in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{name}", state)]
+    moved = [name for name in plan.apps if context.migration.reached(f"app/{name}", state)]
     found, inventories = _data_on(context, machines), {name: context.migration.recorded(f"app/{name}") for name in moved}
     is_drained = not node.all_at_once and context.machine is not None and not context.machine.is_last_server
     elsewhere = _replicas_elsewhere(context, found, node.name) if is_drained else {}
@@ -45,8 +45,8 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     result = _judge(context, found, machines, inventories)
     if is_drained and (ending := [name for name, inventory in inventories.items() if any(_was_copied(data, inventory) for data in found)]):
         result = _with_note(result, f"Without the volumes on {node.name}, {listed(ending, _SHOWN)} cannot return to K3s.")
-    if result.passes or plan is None:
-        return _with_replicas(result, elsewhere, node.name) if result.passes and not context.key else result
+    if result.passes:
+        return _with_replicas(result, elsewhere, node.name) if not context.key else result
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
     expected, _ = _expected(context, (name for name, app in plan.apps.items() if app.copies and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
@@ -81,8 +81,6 @@ def _with_replicas(passed: CheckResult, elsewhere: Mapping[Data, frozenset[str]]
 def data_on_machines_is_in_the_plan(context: Context) -> CheckResult:
     """All data on the machines that get Talos belongs to an app whose volumes are copied, or the plan leaves it behind."""
     plan = context.plan
-    if plan is None:
-        return unknown("the plan is not known here", cluster="source")
     machines = plan.k3s_machines
     found = _data_on(context, machines)
     inventories, refused = _expected(context, plan.apps if found else ())
@@ -116,7 +114,7 @@ class _Clusters:
 
 
 def _data_on(context: Context, machines: Collection[str]) -> list[Data]:
-    shared_address = context.plan.source.facts.get("vip", "") if context.plan is not None else ""
+    shared_address = context.plan.source.facts.get("vip", "")
     finder = MachineData(_Clusters(context), cache(partial(_resolve, context)), shared_address)
     found = [*finder.on_machines(), *(finder.used_by_talos() if context.has_target else ())]
     return [data for data in found if not data.machines.isdisjoint(machines)]
@@ -157,10 +155,9 @@ def _was_copied(data: Data, inventory: Inventory | None) -> bool:
     return data.user in members and any(volume.folder == data.name for volume in inventory.folders)
 
 
-def _left_behind(plan: Plan | None, apps: Iterable[str]) -> Iterator[tuple[str, str]]:
-    if plan is not None:
-        yield from ((key, name.rstrip("/") if key == HOST_PATHS else name) for key, names in plan.leave_behind.items() for name in names)
-        yield from ((HOST_PATHS, folder) for app in apps for folder in plan.apps[app].leave_behind)
+def _left_behind(plan: Plan, apps: Iterable[str]) -> Iterator[tuple[str, str]]:
+    yield from ((key, name.rstrip("/") if key == HOST_PATHS else name) for key, names in plan.leave_behind.items() for name in names)
+    yield from ((HOST_PATHS, folder) for app in apps for folder in plan.apps[app].leave_behind)
 
 
 def _advice(lost: Sequence[Data]) -> list[str]:
@@ -174,8 +171,6 @@ def _advice(lost: Sequence[Data]) -> list[str]:
 @check(scenario="app-left-on-k3s", reads=("source",), sources="facts/k3s#the-last-server")
 def k3s_serves_nothing(context: Context) -> CheckResult:
     """Every app of the plan has moved, and no Ingress of K3s leads users to a Pod there, unless the plan leaves it behind."""
-    if context.plan is None:
-        return unknown("the apps of the plan are not known here", cluster="source")
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", "committed")]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
@@ -192,8 +187,6 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
 @check(scenario="app-left-on-k3s", sources="facts/k3s#the-last-server")
 def everything_has_moved(context: Context) -> CheckResult:
     """Every app and every machine of the plan has moved, so nothing needs the disks of K3s any more."""
-    if context.plan is None:
-        return unknown("the plan is not known here", cluster="source")
     wanted = {**dict.fromkeys((f"app/{name}" for name in context.plan.apps), "committed"), **_nodes(context.plan)}
     left = [subject for subject, state in wanted.items() if not context.migration.reached(subject, state)]
     if left:

@@ -81,7 +81,7 @@ class MapUsbDevice(Step):
     mapping: str
 
     def ref(self, context: Context) -> Ref:
-        node = context.plan.nodes.get(self.node) if context.plan is not None else None
+        node = context.plan.nodes.get(self.node)
         if node is None or not node.vm:
             raise Blocked(f"{self.node} is not a VM of Proxmox", hint="migrate lint")
         return Ref("proxmox", "VMConfig", "", str(node.vm))

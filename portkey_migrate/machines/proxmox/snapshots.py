@@ -111,8 +111,6 @@ _AGAIN = "migrate advance task vm-snapshots"
 
 def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     """When the newest snapshot of each existing VM was created, by the name of its machine, or a check result if this is not known."""
-    if context.plan is None:
-        return unknown("the plan's VMs are not known here")
     if not context.plan.vms:
         return skip("no machine of the plan is a VM of Proxmox")
     try:
@@ -178,7 +176,7 @@ def vm_snapshot_is_fresh(context: Context) -> CheckResult:
 
 
 def _vm(context: Context, machine: str) -> int:
-    return context.plan.vms[machine] if context.plan is not None else 0
+    return context.plan.vms[machine]
 
 
 def _named(context: Context, machine: str) -> str:
@@ -192,8 +190,6 @@ def _hours(age: timedelta) -> str:
 @check(scenario="foreign-snapshot", reads=("proxmox",), sources="facts/proxmox#snapshots")
 def only_own_snapshots_hold_k3s_disks(context: Context) -> CheckResult:
     """The VMs of the plan have no snapshots but those of `migrate`. Proxmox does not delete a disk that a snapshot uses."""
-    if context.plan is None:
-        return unknown("the plan's VMs are not known here")
     foreign, fixes = [], []
     for node in context.plan.nodes.values():
         names = [str(snapshot["name"]) for snapshot in context.list("proxmox", "Snapshot", str(node.vm))] if node.vm and node.new is None else []

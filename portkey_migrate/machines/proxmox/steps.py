@@ -162,7 +162,7 @@ class DeleteK3sDisk(Step):
 
     def ref(self, context: Context) -> Ref:
         machine = context.migration.recorded(f"node/{self.node}")
-        node = context.plan.nodes.get(self.node) if context.plan is not None else None
+        node = context.plan.nodes.get(self.node)
         volume = self.volume(machine) if isinstance(machine, NodeInventory) else ""
         return Ref(SYSTEM, "Disk", str(node.vm if node is not None else 0), volume or "none")
 

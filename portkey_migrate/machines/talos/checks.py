@@ -61,7 +61,7 @@ def _machine(context: Context) -> tuple[str, str]:
 )
 def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     """`talosctl` has the minor version of Talos that the plan installs."""
-    wanted = context.plan.target.facts.get("talos", "") if context.plan is not None else ""
+    wanted = context.plan.target.facts.get("talos", "")
     if not wanted:
         return unknown("the plan does not say which version of Talos the machines get", "target: {talos: v1.12.11}", cluster="talos")
     try:
@@ -93,8 +93,6 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
 @check(scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")
 def talos_configuration_is_valid(context: Context) -> CheckResult:
     """The versions and addresses of the plan fit together, and `talosctl validate` accepts the configuration of the node (for a task: of all)."""
-    if context.plan is None:
-        return unknown("the plan's nodes are not known here", cluster="talos")
     if talosctl_has_the_machines_version(context).verdict == "block":
         return skip("talosctl has another version", cluster="talos")
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
@@ -111,7 +109,6 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
 
 def _setup(context: Context, node: Node) -> Setup:
     """The configuration as far as it is known before the machine has started. Its disk is an example, and so is what was not read yet."""
-    assert context.plan is not None  # noqa: S101 (the caller has checked it)
     address = prefixed_address(context, node) or f"{address_of(context, node) or '192.0.2.1'}/24"
     mac = mac_of(context, node) or "02:00:00:00:00:01"
     return Setup.of(node, context.plan, address=address, mac=mac, disk="/dev/sda", hardware=hardware_of(context, node))
@@ -146,8 +143,7 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
 
 def _owner(context: Context, macs: Sequence[str]) -> str:
     """The node with one of these MAC addresses."""
-    nodes = context.plan.nodes.values() if context.plan is not None else ()
-    return next((node.name for node in nodes if mac_of(context, node) in macs), "a machine that is not in the plan")
+    return next((node.name for node in context.plan.nodes.values() if mac_of(context, node) in macs), "a machine that is not in the plan")
 
 
 @check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
@@ -256,11 +252,11 @@ def target_is_unused(context: Context) -> CheckResult:
         return ok("the target does not exist", cluster="target")
     plan, first = context.plan, context.changes.get("bootstrap-etcd")
     kept = {first.ref.name} if first is not None else set[str]()
-    apps = [name for name in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{name}", "prepared")]
+    apps = [name for name in plan.apps if context.migration.reached(f"app/{name}", "prepared")]
     try:
         nodes = {str(one["metadata"]["name"]) for one in context.list("target", "Node")}
     except Unreachable:  # its last machine may be gone
-        nodes = {name for name in (plan.nodes if plan is not None else ()) if context.migration.reached(f"node/{name}", "joined")}
+        nodes = {name for name in plan.nodes if context.migration.reached(f"node/{name}", "joined")}
     others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
     values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
     if apps or others:
@@ -298,7 +294,7 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
     if not refusing:
         return ok(f"{count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
-    own = context.plan is not None and all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing)
+    own = all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing)
     if own:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
     allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
@@ -363,7 +359,7 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
     try:
         members, answering = _etcd(context)
     except Unreachable as error:
-        apps = [app for app in (context.plan.apps if context.plan is not None else ()) if context.migration.reached(f"app/{app}", "quiesced")]
+        apps = [app for app in context.plan.apps if context.migration.reached(f"app/{app}", "quiesced")]
         # No app can return to K3s before its last server has.
         if apps and not (context.machine is not None and context.machine.is_last_server):
             fix = f"if Talos will not answer again: migrate rollback app {apps[0]} --talos-is-off"
@@ -385,14 +381,14 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
 def _ends_cluster(context: Context, name: str) -> CheckResult:
     """The last member of etcd may leave if no node and no app would lose its cluster."""
     plan = context.plan
-    nodes = [node for node in (plan.nodes if plan is not None else ()) if node != name and context.migration.reached(f"node/{node}", "joined")]
-    if nodes and plan is not None:
+    nodes = [node for node in plan.nodes if node != name and context.migration.reached(f"node/{node}", "joined")]
+    if nodes:
         phase = plan.phase_of(f"node/{name}")  # also rolls back what creates the cluster
         return block(
             f"no other control plane of Talos answers, and these nodes would lose their cluster: {', '.join(nodes)}",
             f"migrate rollback phase {phase}",
         )
-    apps = [app for app in (plan.apps if plan is not None else ()) if context.migration.reached(f"app/{app}", "prepared")]
+    apps = [app for app in plan.apps if context.migration.reached(f"app/{app}", "prepared")]
     if apps:
         why = f"no other control plane of Talos answers, and these apps are there: {', '.join(apps)}"
         return block(why, f"migrate rollback app {apps[0]} --to planned")
@@ -418,7 +414,7 @@ def addresses_have_one_owner(context: Context) -> CheckResult:
 
 
 def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:
-    vip = getattr(context.plan, side).facts.get("vip") if context.plan is not None else None
+    vip = getattr(context.plan, side).facts.get("vip")
     if vip:
         yield vip, "the API server"
     if side not in context.sides:

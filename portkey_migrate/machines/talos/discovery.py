@@ -67,7 +67,7 @@ def survey(context: Context, node: Node, address: str) -> Hardware:
             found = hardware.read(context, machine)
     except (Unreachable, Usage, Blocked) as error:
         return Hardware(unread=": ".join(filter(None, (error.what, error.why))))
-    if not node.vm and context.plan is not None:
+    if not node.vm:
         kept = [*_kept_folders(context, context.plan, node)]
         found = replace(found, disks=tuple(replace(disk, is_kept=any(mount in kept for mount in disk.mounts)) for disk in found.disks))
         with suppress(Blocked):
@@ -106,7 +106,7 @@ def hardware_of(context: Context, node: Node) -> Hardware:
 
 def prefixed_address(context: Context, node: Node) -> str:
     """The address of a node with its prefix, as this machine or another one in its network had it on K3s; "" if none was read."""
-    address, others = address_of(context, node), context.plan.nodes.values() if context.plan is not None else ()
+    address, others = address_of(context, node), context.plan.nodes.values()
     prefixed = (network.with_prefix(hardware_of(context, other), address) for other in (node, *others))
     return next(filter(None, prefixed), "") if address else ""
 
@@ -126,7 +126,7 @@ def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
     Raises `Blocked` unless each one is empty, or is a disk that the operator was asked about.
     """
     now = talos_of(context).disks(address_of(context, node))
-    own = install_disk.own_install(node, context.plan.home if context.plan is not None else "")
+    own = install_disk.own_install(node, context.plan.home)
     agreed = _agreed_disks(context, node, now)
     disks = agreed if own is None and agreed else install_disk.named(now, node, own)
     if other := next((disk for disk in disks if disk.content and disk not in agreed), None):
@@ -154,7 +154,7 @@ def talosctl_line(context: Context, address: str, *words: str) -> str:
 
 def control_planes(context: Context) -> list[Ref]:
     """The etcd of each control plane on which Talos is installed, in the order of the plan."""
-    nodes = context.plan.nodes.values() if context.plan is not None else ()
+    nodes = context.plan.nodes.values()
     return [
         Ref("talos", "Etcd", address_of(context, node), node.name)
         for node in nodes

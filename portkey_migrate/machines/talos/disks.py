@@ -55,8 +55,6 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
 def talos_disks_have_room(context: Context) -> CheckResult:
     """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. A size that was not measured only warns."""
     plan = context.plan
-    if plan is None:
-        return unknown("the plan is not known here")
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s")
     sizes = volume_sizes(context, plan)

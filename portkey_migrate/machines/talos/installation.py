@@ -44,8 +44,6 @@ _NAME_A_TIME_SERVER = (
 
 def each_machine(context: Context, judge: Callable[[Plan, Node, str, Hardware], Iterator[CheckResult]]) -> CheckResult:
     """The worst of the results that `judge` yields for the plan, a node, its address and its hardware."""
-    if context.plan is None:
-        return unknown("the plan's nodes are not known here")
     results: list[CheckResult] = []
     for node, address, hardware in _machines(context, context.plan):
         if hardware.unread:
@@ -181,8 +179,6 @@ def _name_server(context: Context, plan: Plan, node: Node, address: str) -> Iter
 )
 def talos_secrets_fit(context: Context) -> CheckResult:
     """The secrets that `migrate` has are those of your own machine configurations, and of a Talos cluster that exists already."""
-    if context.plan is None:
-        return unknown("the plan's nodes are not known here", cluster="talos")
     secrets = talos_of(context).secrets()
     own = {node.config: Path(context.plan.home) / node.config for node in context.plan.nodes.values() if node.config}
     authorities = {
@@ -211,7 +207,7 @@ def talos_secrets_fit(context: Context) -> CheckResult:
 def talos_gets_the_time(context: Context) -> CheckResult:
     """The machine in maintenance has the time, or its configuration has other time servers: yours, or those that answered the old system."""
     node, plan = context.node, context.plan
-    if node is None or plan is None:
+    if node is None:
         return unknown("only a node has a machine", cluster="talos")
     time, old = talos_of(context).time(address_of(context, node)), hardware_of(context, node)
     if time["synced"]:
@@ -252,8 +248,6 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
 def installer_image_exists(context: Context) -> CheckResult:
     """The registry has the installer image of the node (for a task: of all). It only warns if this computer cannot find that out."""
     plan = context.plan
-    if plan is None:
-        return unknown("the plan's nodes are not known here", cluster=REGISTRY)
     nodes = [context.node] if context.node is not None else plan.nodes.values()
     results = [_look_for(installer, context) for installer in sorted({installer_of(node, plan) for node in nodes}) if installer.image]
     return worst_of(results, skip("no machine configuration names an installer", cluster=REGISTRY))

@@ -38,7 +38,7 @@ _EXISTS = {"exists": True}
 
 def planned_node(context: Context, name: str) -> Node:
     own = context.node is not None and context.node.name == name
-    node = context.node if own else context.plan.nodes.get(name) if context.plan is not None else None
+    node = context.node if own else context.plan.nodes.get(name)
     if node is None:
         raise Blocked(f"the plan has no node {name}", hint="migrate lint")
     return node
@@ -66,7 +66,7 @@ class MakeSecrets(TalosStep):
     name_format = "make-talos-secrets"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("talos", "Secrets", "", context.plan.name if context.plan is not None else "")
+        return Ref("talos", "Secrets", "", context.plan.name)
 
 
 class ApplyConfig(TalosStep):
@@ -104,7 +104,7 @@ class ApplyConfig(TalosStep):
         if (context.get(self.ref(context)).object or {}).get("configured"):
             return {}
         prefixed = prefixed_address(context, node) or talos_of(context).prefixed_address(address)
-        if context.plan is None or not prefixed:
+        if not prefixed:
             raise Blocked(f"{self.node} does not report the address {address}", hint=f"talosctl get addresses --insecure --nodes {address}")
         try:
             _, disk = disks_to_erase(context, node)
@@ -162,7 +162,7 @@ class FetchKubeconfig(TalosStep):
     stays = False
 
     def ref(self, context: Context) -> Ref:
-        return Ref("talos", "Kubeconfig", "", context.plan.name if context.plan is not None else "")
+        return Ref("talos", "Kubeconfig", "", context.plan.name)
 
     def sent_only(self, context: Context) -> Fields:
         return {"address": first_control_plane(context).namespace}
@@ -255,7 +255,7 @@ class TalosEtcdSnapshot(TalosStep):
     timeout = 900.0
 
     def ref(self, context: Context) -> Ref:
-        if context.plan is None or not context.plan.etcd_snapshots:
+        if not context.plan.etcd_snapshots:
             raise Blocked("the plan names no folder for snapshots of etcd", why="etcd-snapshots: ~/etcd-snapshots", hint="migrate lint")
         return Ref("talos", "EtcdSnapshot", first_control_plane(context).namespace, f"talos-{context.key}.db")
 

@@ -276,7 +276,7 @@ class TransitionRunner:
     def _connection_wait(self) -> float:
         """The limit for connections that wait during the downtime. 0: they fail, or there is none."""
         plan, relays = self.context.plan, self.context.inventory.relays if self.context.inventory is not None else ()
-        return plan.connection_wait if plan is not None and self.hooks.has_outage and any(relay.services for relay in relays) else 0.0
+        return plan.connection_wait if self.hooks.has_outage and any(relay.services for relay in relays) else 0.0
 
     def _record_outage_start(self, item: Step | Undo) -> None:
         """Records the start of an outage: the first attempt after the operator's confirmation, or the one that takes the app down in a rollback."""
@@ -330,7 +330,7 @@ class TransitionRunner:
             return ok(f"answered {answer!r}", answer=answer, who=self.journal.who) if answer else block("the answer was no", who=self.journal.who)
         self.hooks.before_confirmation()
         question, plan = self.hooks.question(item.question), self.context.plan
-        if not (self.operator.confirm_typed(question, plan.name) if item.typed and plan is not None else self.operator.confirm(question)):
+        if not (self.operator.confirm_typed(question, plan.name) if item.typed else self.operator.confirm(question)):
             return block("the answer was no", who=self.journal.who)
         return ok("yes", who=self.journal.who)
 

@@ -11,7 +11,7 @@ from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.model import PhaseItem
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.plan.rules import ORDER_WORKS
 from portkey_migrate.core.text import duration
 from portkey_migrate.machines.drain import k3s_is_unused
@@ -27,8 +27,6 @@ _FRAGILE = 2
 def prove(context: Context) -> CheckResult:
     """Reads the clusters, and the disks of the machines if ssh reaches them. `talos-disks-have-room` reports if it does not."""
     plan, reached = context.plan, context.migration.reached
-    if plan is None:
-        return unknown("the plan is not known here", cluster="source")
     prepared, moved = ([app for app in plan.apps if reached(f"app/{app}", state)] for state in ("prepared", "started"))
     needs = Needs(read_assignment(context), plan, places_of(context, "target") if context.has_target else (), prepared, moved)
     if plan.k3s_machines and plan.all_at_once is None and any(app.copies for app in plan.apps.values()):

@@ -223,7 +223,7 @@ def _by_kind(permissions: Iterable[Permission]) -> list[str]:
 
 def _changed_machine(context: Context) -> Node | None:
     """The node that is converted, or that gets the USB device of the app."""
-    if context.app is not None and context.app.usb and context.plan is not None:
+    if context.app is not None and context.app.usb:
         return context.plan.nodes.get(context.app.usb[0])
     return context.node
 

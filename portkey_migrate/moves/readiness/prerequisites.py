@@ -12,7 +12,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import Plan, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.data.backups import KEEPS, keeps_enough
 
@@ -116,8 +116,6 @@ def _count(unfrozen: list[tuple[str, str]]) -> str:
 @check(for_tasks=True, scenario="target-follows-everything", reads=("target",), sources="facts/argo-cd#a-second-argo-cd-on-one-repository")
 def target_follows_an_allow_list(context: Context) -> CheckResult:
     """On the target only listed apps have an Application, and automated sync is off for every app of the plan."""
-    if context.plan is None:
-        return unknown("the plan's apps are not known here", cluster="target")
     if not context.has_target:
         return skip("the target does not exist yet, so it follows nothing", cluster="target")
     apps, problems, fixes = _apps(context.plan), [], []
@@ -216,8 +214,6 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
 @check(for_tasks=True, scenario="image-by-tag", reads=("source",), sources="facts/kubernetes#image-pulls")
 def images_are_by_digest(context: Context) -> CheckResult:
     """Every image of the plan's apps is pinned by digest. A tag can name another version when the target starts it."""
-    if context.plan is None:
-        return unknown("the plan's apps are not known here", cluster="source")
     # Apps with the method `singleton` have no data, so their versions can differ.
     apps, all_, without_digest, runs = _apps(context.plan, but="singleton"), 0, [], _running(context)
     for kind in ("Deployment", "StatefulSet"):

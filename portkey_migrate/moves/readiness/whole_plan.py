@@ -39,8 +39,6 @@ def everything_is_assigned(context: Context) -> CheckResult:
 def plan_can_finish(context: Context) -> CheckResult:
     """Before K3s loses its first machine: no app is refused, the order works to its end, and nothing would end with K3s unnamed."""
     plan = context.plan
-    if plan is None:
-        return unknown("the plan is not known here", cluster="source")
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s", cluster="source")
     if any(context.migration.reached(f"node/{name}", "detached") for name in plan.k3s_machines):

@@ -105,7 +105,7 @@ class SilentTarget:
     def skips(self, step: Step, on_wait: Callable[[CheckResult, float], None]) -> bool:
         """Whether the rollback of a machine goes without this step. Raises an error if it would have to, and the operator does not agree."""
         context, node, plan = self.context, self.context.node, self.context.plan
-        if not context.rolling_back or node is None or plan is None or step.ref(context).system not in ("target", "talos"):
+        if not context.rolling_back or node is None or step.ref(context).system not in ("target", "talos"):
             return False
         if self._is_given_up:
             return True
@@ -133,7 +133,7 @@ class SilentTarget:
 def target_has_ended(context: Context) -> bool:
     """Only a cluster that `migrate` has created can be known to have ended. A move of everything at once undoes nothing on Talos anyway."""
     plan = context.plan
-    return plan is not None and plan.all_at_once is None and "target" not in context.identity and talos_steps.has_lost_all_machines(plan, context)
+    return plan.all_at_once is None and "target" not in context.identity and talos_steps.has_lost_all_machines(plan, context)
 
 
 def ends_with_target(row: Row, context: Context) -> bool:

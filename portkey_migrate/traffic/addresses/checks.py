@@ -96,7 +96,7 @@ def dropped_by_cilium(context: Context, ports: Iterable[OpenPort]) -> str:
     if not local or pools.product_of(context, "target") == pools.METALLB:
         return ""
     joined = context.list("target", "Node") if context.has_target else ()
-    nodes = {*(node["metadata"]["name"] for node in joined), *(context.plan.nodes if context.plan is not None else ())}
+    nodes = {*(node["metadata"]["name"] for node in joined), *context.plan.nodes}
     risk = "Cilium's L2 announcement can choose a node without its Pod, which drops all packets"
     return f"Service {listed(local)} has externalTrafficPolicy Local. {risk}" if len(nodes) > 1 else ""
 

@@ -31,7 +31,7 @@ _IS_FREE = ("ingress-address-is-free",)
 
 def _controller(context: Context, side: Side) -> pools.Manifest:
     """The Service of the ingress controller; {} if none is found, as for one that is parked."""
-    return controller_service(context, side, chosen_name(context.plan.platforms if context.plan is not None else {}, side, "ingress")) or {}
+    return controller_service(context, side, chosen_name(context.plan.platforms, side, "ingress")) or {}
 
 
 def moving_address(context: Context) -> str:
@@ -182,7 +182,7 @@ def ingress_address_is_free(context: Context) -> CheckResult:
 def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
     """Each host that users have reached at the address of K3s' ingress answers there again."""
     address, requests = moving_address(context), []
-    for subject in (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ())):
+    for subject in (f"app/{name}" for name in context.plan.apps):
         if isinstance(inventory := context.migration.recorded(subject), AppInventory):
             comparison = Comparison(context, inventory, subject, in_downtime=True)
             places = [place for place in comparison.places if place.host is not None and inventory.address_of(place.host, "source") == address]

@@ -322,7 +322,7 @@ class Comparison:
 
     def _waits_in_vain(self, place: Place, address: str) -> bool:
         """Whether it is only a relay that holds the connection, for a port on which the app does not listen. It then ends at the limit."""
-        clock, limit = self.context.clock, self.context.plan.connection_wait if self.context.plan is not None and self.inventory.relays else 0.0
+        clock, limit = self.context.clock, self.context.plan.connection_wait if self.inventory.relays else 0.0
         end = clock.monotonic() + limit
         return bool(limit) and asking.ask(self.context, place, address, 1.2 * limit + self.timeout).connection == CLOSED and clock.monotonic() >= end
 

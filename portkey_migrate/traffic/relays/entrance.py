@@ -11,7 +11,6 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTHORITY, ENTRANCE, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.traffic.relays import objects
@@ -76,7 +75,7 @@ class MakeEntranceSecret(_OfEntrance):
     object_kind: ClassVar[str] = "Secret"
 
     def sent_only(self, context: Context) -> Fields:
-        return objects.entrance_secret(self.side, context.plan.connection_wait if context.plan is not None else DEFAULT_WAIT)
+        return objects.entrance_secret(self.side, context.plan.connection_wait)
 
 
 class MakeEntranceService(_OfEntrance):
@@ -121,7 +120,7 @@ class MakeEntrance(_OfEntrance):
 
 
 def image_of(context: Context) -> str:
-    return context.plan.relay_image if context.plan is not None else DEFAULT_IMAGE
+    return context.plan.relay_image
 
 
 def node_ports_of(context: Context, side: Side) -> list[int]:

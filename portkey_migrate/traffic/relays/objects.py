@@ -164,7 +164,7 @@ def entrance_addresses(context: Context, side: str) -> list[str]:
     """Where the entrance of a side can be until the migration ends. A machine keeps its address when it changes sides."""
     nodes = [node for cluster in (side, OTHER_SIDE[side]) for node in context.list(cluster, "Node")]
     found = [str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or [] if entry["type"] == "InternalIP"]
-    for node in context.plan.nodes.values() if context.plan is not None else ():
+    for node in context.plan.nodes.values():
         machine = context.migration.recorded(f"node/{node.name}")  # it is in neither cluster while it is converted
         found.append(str(machine.address if isinstance(machine, NodeInventory) else (node.new or {}).get("ip") or "").partition("/")[0])
     addresses = [address for address in sorted({*found} - {""}) if ip_address(address).version == 4]  # noqa: PLR2004 (of IPv4)

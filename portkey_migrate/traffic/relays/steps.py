@@ -260,7 +260,7 @@ class LeadBack(OfRelay):
         if not change.after:
             return warn(f"{change.ref} cannot be read, so connections that wait for it fail")
         result = super().verify(change, context)
-        wait = context.plan.connection_wait if context.plan is not None and self.relay.services else 0.0
+        wait = context.plan.connection_wait if self.relay.services else 0.0
         return result.changed(values={**result.values, "connection_wait": wait})  # for `history`, because the plan can change
 
     def _change(self) -> Change:

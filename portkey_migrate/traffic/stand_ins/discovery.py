@@ -32,7 +32,7 @@ def read_stand_ins(context: Context) -> Sequence[AppStandIn]:
     """Those of all apps that run on K3s and have a Service. It needs one list for each kind, whatever the number of apps."""
 
     def read() -> list[AppStandIn]:
-        apps = [app for app in (context.plan.apps.values() if context.plan is not None else ()) if app.called and not app.installed]
+        apps = [app for app in context.plan.apps.values() if app.called and not app.installed]
         assignment = read_assignment(context)
         return [stand_in for app in apps if (stand_in := _stand_in_of(app, assignment, context)) is not None]
 

@@ -10,6 +10,7 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Member, Observation
 from portkey_migrate.moves.recipes import stop_and_start
 from tests.support.inventories import make_image, make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 CONTAINERS = [{"name": "job", "image": "busybox:1.35"}]
 GIVE = GiveToHelm("Deployment", "shop", "shop")
@@ -23,7 +24,7 @@ def cluster(manifest, pods=(), *, allowed=True):
 
 
 def context_of(source, target):
-    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, migration=NothingBegun())
+    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, plan=EMPTY_PLAN, migration=NothingBegun())
 
 
 def managed_by(*entries):

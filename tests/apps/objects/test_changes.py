@@ -16,6 +16,7 @@ from portkey_migrate.core.model import App, AppInventory, Member, Observation
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from tests.support.fake_cluster import all_objects
+from tests.support.journals import EMPTY_PLAN
 
 APP = App("shop", "copy", (), 60.0, 0.0)
 
@@ -45,7 +46,7 @@ class Cluster:
 
 
 def context_of(source, target):
-    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, APP, migration=NothingBegun())
+    return Context("app/shop", "pm", None, {"source": source, "target": target}, None, None, APP, plan=EMPTY_PLAN, migration=NothingBegun())
 
 
 def changes_after(change, **recorded):

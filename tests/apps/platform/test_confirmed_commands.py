@@ -14,6 +14,7 @@ from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.transitions import Outcome
 from tests.support.console import INSTALL, Console
+from tests.support.journals import EMPTY_PLAN
 
 
 @pytest.fixture
@@ -90,7 +91,7 @@ def test_commands_for_talos_are_refused_before_the_question_while_that_has_no_co
 
     subjects = SimpleNamespace(
         journal=None,
-        plan=None,
+        plan=EMPTY_PLAN,
         ports=SimpleNamespace(operator=None),
         find=lambda _: None,
         connect=lambda: (Systems(), {}),

@@ -21,6 +21,7 @@ from portkey_migrate.data.volumes.checks import rook_namespace
 from portkey_migrate.moves import registry
 from portkey_migrate.traffic.addresses.ingress_address import PauseIngressSync, ReleaseAddress, TakeAddress, moving_address
 from tests.support.fake_cluster import FakeCluster
+from tests.support.journals import EMPTY_PLAN
 
 
 def manifest(kind, place, metadata=None, **fields):
@@ -117,7 +118,7 @@ def test_namespace_of_rook_is_that_of_the_secrets_of_the_volume(context):
 def test_only_a_generator_that_the_plan_names_blocks(context):
     check = registry.check_by_id("secret-generator-is-quiet")
     assert check.run(context).verdict == "block"
-    assert check.run(replace(context, plan=None)).verdict == "ok"
+    assert check.run(replace(context, plan=EMPTY_PLAN)).verdict == "ok"
 
 
 def test_rehearsal_uses_the_places_of_the_lab(context, tmp_path):

@@ -13,6 +13,7 @@ from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.data.discovery import _concurrent_shares, list_mounts, read_data
 from portkey_migrate.moves.proposed_methods import propose_methods
+from tests.support.journals import EMPTY_PLAN
 from tests.support.manifests import plan
 
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "attic"}, "status": {"addresses": [{"address": "192.168.1.10"}]}}
@@ -135,7 +136,7 @@ def test_operator_decides_about_folders_that_cannot_be_copied():
 def recorded(objects, method, **settings):
     """What a move of the app `video` records about its data."""
     assignment, app = assigned(*objects), App("video", method, (), 0.0, 0.0, **settings)
-    context = SimpleNamespace(plan=None, remembered=lambda _, compute: compute(), list=lambda *_: ())
+    context = SimpleNamespace(plan=EMPTY_PLAN, remembered=lambda _, compute: compute(), list=lambda *_: ())
     return read_data(app, assignment, read_workloads(app, assignment), context, {"copy": "copied", "stateless": "none"}.get(method, "same-volume"))
 
 
@@ -181,7 +182,7 @@ def test_claim_that_another_app_mounts_is_not_copied(source, settings):
     tagger = workload("tagger", {"persistentVolumeClaim": {"claimName": "files"}})
     tagger["metadata"]["namespace"], tagger["spec"]["replicas"] = "video", 0
     objects = ClusterObjects.from_manifests([NODE, video, tagger, *claim])
-    context = SimpleNamespace(plan=None, remembered=lambda _, compute: compute(), list=lambda *_: ())
+    context = SimpleNamespace(plan=EMPTY_PLAN, remembered=lambda _, compute: compute(), list=lambda *_: ())
 
     def volumes_with(**apps):
         written = plan({name: {"select": (Selector("video", names=names),), **settings} for name, names in apps.items()})

@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, with_demanded_res
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Observation
 from tests.support.inventories import make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 PLAIN = {"containers": [{"name": "web"}]}
 LIMITED = {"containers": [{"name": "web", "resources": {"limits": {"memory": "64Mi"}}}]}
@@ -80,6 +81,15 @@ def test_question_about_a_device_excuses_only_the_label_of_a_device(demand, verd
     target = SimpleNamespace(read=lambda _: Observation(None), list=lambda *_: ([node], ""))
     app = App("shop", "copy", (), 60.0, 0.0, while_stopped={"talos": "Is its device connected?"})
     context = Context(
-        "app/shop", "", None, {"source": source, "target": target}, None, None, app, migration=NothingBegun(), inventory=make_inventory("shop")
+        "app/shop",
+        "",
+        None,
+        {"source": source, "target": target},
+        None,
+        None,
+        app,
+        plan=EMPTY_PLAN,
+        migration=NothingBegun(),
+        inventory=make_inventory("shop"),
     )
     assert node_selectors_match(context).verdict == verdict

@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
+from tests.support.journals import EMPTY_PLAN
 
 EARLY, LATE, NOW = "2026-01-01T08:00:00Z", "2026-01-01T09:00:00Z", "2026-01-01T09:30:00Z"
 BACK = CarryLastRun("source", "shop", "send", "unsuspend:target/CronJob/send")
@@ -26,7 +27,7 @@ def is_silent(_ref):
 def rollback_context(read_target, *, allowed=True):
     systems = {"source": SimpleNamespace(can_i=lambda *_, **__: {"allowed": allowed}), "target": SimpleNamespace(read=read_target)}
     clock = SimpleNamespace(now=lambda: datetime(2026, 1, 1, 9, 30, tzinfo=UTC))
-    return Context("app/shop", "pm", clock, systems, None, None, migration=NothingBegun(), rolling_back=True)
+    return Context("app/shop", "pm", clock, systems, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), rolling_back=True)
 
 
 @pytest.mark.parametrize(("here", "there", "written"), [(EARLY, LATE, LATE), (None, LATE, LATE), (LATE, EARLY, None), (EARLY, None, None)])

@@ -14,6 +14,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Ref
 from tests.support.fake_clock import FakeClock
+from tests.support.journals import EMPTY_PLAN
 
 WORKLOAD = Ref("target", "Deployment", "a", "web")
 STEP = Scale("target", "Deployment", "a", "web", 1)
@@ -65,7 +66,7 @@ def event(name: str, reason: str, message: str, when: str, type_: str = "Warning
 def context(cluster: Cluster, clock: FakeClock) -> Context:
     systems: Any = {"target": cluster}
     unused: Any = None
-    return Context("app/a", "", clock, systems, unused, unused, migration=NothingBegun())  # type: ignore[arg-type] # only monotonic() is called
+    return Context("app/a", "", clock, systems, unused, unused, plan=EMPTY_PLAN, migration=NothingBegun())  # type: ignore[arg-type] # only monotonic() is called
 
 
 @pytest.mark.parametrize(

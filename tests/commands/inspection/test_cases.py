@@ -21,6 +21,7 @@ from portkey_migrate.moves import methods
 from portkey_migrate.moves.inventory import read_inventory
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import answer, write
+from tests.support.journals import EMPTY_PLAN
 from tests.support.manifests import claim, ingress, manifest, service, website, workload
 
 CASES = Path(__file__).parent / "cases"
@@ -214,7 +215,9 @@ def test_apps_on_one_claim_move_together_if_its_file_server_ends_with_k3s(tmp_pa
 )
 def test_volume_that_ends_with_its_pod_or_is_only_read_needs_no_method_for_data(source, passes, tmp_path):
     case = Case("image-by-tag", tmp_path, [workload("Deployment/tool/tool", pods={"volumes": [{"name": "extra", **source}]})])
-    context = Context("app/tool", "", None, {"source": case.k3s()}, None, None, migration=NothingBegun(), inventory=case.inventory("tool"))
+    context = Context(
+        "app/tool", "", None, {"source": case.k3s()}, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), inventory=case.inventory("tool")
+    )
     assert (case.plan.apps["tool"].method, app_keeps_no_data(context).passes) == ("stateless", passes)
 
 

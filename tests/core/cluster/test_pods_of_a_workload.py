@@ -11,6 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_pod_of
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Ref
+from tests.support.journals import EMPTY_PLAN
 
 WORKLOAD = Ref("source", "Deployment", "a", "web")
 LABELS = {"app": "web"}
@@ -39,7 +40,7 @@ def pod_names(view: Context) -> list[str]:
 def view_of(cluster: Cluster) -> Context:
     unused: Any = None
     systems: Any = {"source": cluster}
-    return Context("app/a", "", unused, systems, unused, unused, migration=NothingBegun())
+    return Context("app/a", "", unused, systems, unused, unused, plan=EMPTY_PLAN, migration=NothingBegun())
 
 
 def owned(name: str, phase: str = "Running") -> dict[str, Any]:

@@ -46,7 +46,7 @@ class Cluster:
 
 
 def contexts(cluster: Cluster, make: Any) -> list[Context]:
-    return [make(f"app/{name}", "", UNUSED, {"source": cluster}, UNUSED, UNUSED, migration=UNUSED) for name in ("a", "b")]
+    return [make(f"app/{name}", "", UNUSED, {"source": cluster}, UNUSED, UNUSED, migration=UNUSED, plan=UNUSED) for name in ("a", "b")]
 
 
 def seen(context: Context) -> Observation:

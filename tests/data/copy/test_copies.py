@@ -32,6 +32,7 @@ from portkey_migrate.moves.engine.subjects import _MigrationOfSubject
 from tests.support.cluster_with_pods import APP, KEY, Cluster
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 SIDES = ("source", "target")
 
@@ -74,6 +75,7 @@ class Home:
             None,
             inventory,
             self.changes,
+            plan=EMPTY_PLAN,
             migration=NothingBegun(),
             observations=self.observations,
         )

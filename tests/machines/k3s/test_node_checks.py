@@ -359,10 +359,15 @@ def test_server_is_back_when_it_is_ready_and_votes(home: Home) -> None:
 
 @pytest.mark.parametrize("id_", [*IDS, *AFTER])
 def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id_: str) -> None:
-    """A task runs some of these checks for the whole cluster."""
+    """A task runs some of these checks for the whole cluster, or for each machine of the plan."""
     context = home.context()
+    context.plan = replace(context.plan, nodes={context.node.name: context.node})
     context.node = context.machine = None
-    assert check_by_id(id_).run(context).passes == (id_ in OF_THE_CLUSTER)
+    result = check_by_id(id_).run(context)
+    if id_ in ("k3s-service-can-be-controlled", "machine-firmware-fits", "vm-can-be-changed"):
+        assert result.message == "machines checked: 1"
+    else:
+        assert result.passes == (id_ in OF_THE_CLUSTER)
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.readiness.permissions import calls_of
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 from tests.support.fake_clock import clock_of_checks
+from tests.support.journals import EMPTY_PLAN
 from tests.support.speedtest import Cluster, make_object
 
 UUID = "0f6c7a52-35f7-4ad2-9d23-000000000104"
@@ -101,6 +102,7 @@ class Home:
             systems,
             lambda *_: HttpReply(0, {}, b""),
             lambda *_: CommandResult(0, "", ""),
+            plan=EMPTY_PLAN,
             migration=NothingBegun(),
         )
         context.node, context.machine = self.node, self.machine

@@ -21,6 +21,7 @@ from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
 from portkey_migrate.systems.proxmox import proxmox_of
 from tests.machines.proxmox.conftest import Host
 from tests.machines.proxmox.test_machine_steps import change_of
+from tests.support.journals import EMPTY_PLAN
 from tests.support.lab_worlds import new_world
 
 SETTINGS = MachineSettings(
@@ -33,7 +34,14 @@ INVENTORY = NodeInventory("metal2", "192.168.0.13", host="gondor", server=True, 
 def context(host: Host) -> Context:
     host.world = new_world("portkey-k3s", 5)
     context = Context(
-        "node/metal2", "pm-1a2b-7", host, {"proxmox": host.client()}, host.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun()
+        "node/metal2",
+        "pm-1a2b-7",
+        host,
+        {"proxmox": host.client()},
+        host.fetch,
+        lambda *_: CommandResult(0, "", ""),
+        plan=EMPTY_PLAN,
+        migration=NothingBegun(),
     )
     context.node, context.machine = Node("metal2", 104, "controlplane", machine=SETTINGS), INVENTORY
     return context

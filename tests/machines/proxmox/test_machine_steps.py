@@ -31,6 +31,7 @@ from portkey_migrate.systems.proxmox import http_client, proxmox_of
 from portkey_migrate.systems.proxmox.api import Proxmox
 from tests.machines.proxmox.fake_vms import K3S, FakeVms
 from tests.support.fake_clock import FakeClock
+from tests.support.journals import EMPTY_PLAN
 
 KEY, ISO = "pm-1a2b-7", "local:iso/talos-v1.12.3-nocloud-amd64.iso"
 SETTINGS = MachineSettings(iso=ISO, installer="x", storage="local-lvm", disk=50, gateway="192.168.0.1", nameserver="192.168.0.1")
@@ -49,7 +50,9 @@ def context_for(fake: FakeVms, node: Node | None = None, inventory: NodeInventor
     clock, network = FakeClock(datetime(2026, 1, 10, tzinfo=UTC)), NoNetwork()
     proxmox = Proxmox("https://pve:8006", "migrate@pve!portkey=x", network, clock, fingerprint="ab" * 32)
     proxmox.http = fake  # type: ignore[assignment]  # it has the methods that the adapter uses
-    context = Context("node/metal2", KEY, clock, {"proxmox": proxmox}, network.fetch, lambda *_: CommandResult(0, "", ""), migration=NothingBegun())
+    context = Context(
+        "node/metal2", KEY, clock, {"proxmox": proxmox}, network.fetch, lambda *_: CommandResult(0, "", ""), plan=EMPTY_PLAN, migration=NothingBegun()
+    )
     context.node, context.machine = node or Node("metal2", 104, "controlplane", machine=SETTINGS), inventory
     return context
 

@@ -28,6 +28,7 @@ from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import Route
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_image, make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
 VOLUME = make_image("vaultwarden", "csi-vol-1")
@@ -37,7 +38,7 @@ QUESTION = "Expected: {down}. Automatic rollback: {automatic_rollback}. Later ro
 
 def _context(**more: Any) -> Context:
     unused: Any = None
-    return Context("app/vaultwarden", "", unused, {}, unused, unused, migration=NothingBegun(), inventory=FOUND, **more)
+    return Context("app/vaultwarden", "", unused, {}, unused, unused, plan=EMPTY_PLAN, migration=NothingBegun(), inventory=FOUND, **more)
 
 
 def _move(id_: int, direction: Direction, begun: float, down: float | None = None, up: float | None = None, reaches: str = "quiesced") -> Transition:

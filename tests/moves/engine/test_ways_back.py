@@ -17,6 +17,7 @@ from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.rollback import runbook
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
+from tests.support.journals import EMPTY_PLAN
 
 FOLLOW, STOP_WRITES, PROMOTE = Follow("source", "shop", "db"), StopWrites("target", "shop", "db"), Promote("source", "shop", "db")
 COPY, OVERWRITE = CopyVolume("shop", "files", "target", "last"), CopyVolume("shop", "files", "target", "last", overwrites=True)
@@ -42,7 +43,9 @@ class Cluster:
 
 def rolling_back(source, target):
     systems = {"source": Cluster(source), "target": Cluster(target)}
-    return Context("app/shop", "pm-1", None, systems, None, None, migration=NothingBegun(), identity={"target": ("", "")}, rolling_back=True)
+    return Context(
+        "app/shop", "pm-1", None, systems, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), identity={"target": ("", "")}, rolling_back=True
+    )
 
 
 def rows(*steps):

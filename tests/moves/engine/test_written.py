@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.data.volumes.ceph import RestorePoint
 from portkey_migrate.moves.rollback.written import size, written
 from tests.support.inventories import make_image, make_inventory
+from tests.support.journals import EMPTY_PLAN
 
 FOUND = make_inventory("photos", make_image("photos", "csi-vol-1"))
 WITH_DATABASE = replace(FOUND, databases=(Database("photos", "photos", "postgres", "postgres"),))
@@ -61,7 +62,16 @@ def measure(systems: Systems, inventory: AppInventory = FOUND, *, snapshot: bool
     results = {"rows-are-counted": ok("", rows=counted)} if counted else {}
     everything = dict.fromkeys(("ceph", "target", "databases"), system)
     context = Context(
-        "app/photos", "", unused, everything, unused, unused, migration=NothingBegun(), changes=SNAPSHOT if snapshot else {}, results=results
+        "app/photos",
+        "",
+        unused,
+        everything,
+        unused,
+        unused,
+        plan=EMPTY_PLAN,
+        migration=NothingBegun(),
+        changes=SNAPSHOT if snapshot else {},
+        results=results,
     )
     context.inventory = inventory
     return written(context, inventory)

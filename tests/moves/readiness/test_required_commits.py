@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 import yaml
 
@@ -107,12 +105,6 @@ def test_application_with_automated_sync_is_named(portkey: PlannedWorld) -> None
     scenarios.apply(portkey.world, "target-not-paused", "pairdrop")
     result = registry.check_by_id("target-follows-an-allow-list").run(portkey.context())
     assert (result.verdict, result.fix) == ("block", "argocd app set pairdrop --sync-policy none")
-
-
-def test_checks_of_apps_are_unknown_without_a_plan(portkey: PlannedWorld) -> None:
-    view = replace(portkey.context(), plan=None)
-    for id_ in ("target-follows-an-allow-list", "images-are-by-digest", "vm-snapshot-exists"):
-        assert registry.check_by_id(id_).run(view).verdict == "unknown"
 
 
 def test_missing_backups_are_a_warning(portkey: PlannedWorld) -> None:

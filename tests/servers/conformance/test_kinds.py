@@ -19,6 +19,7 @@ from portkey_migrate.systems.local.real import RealClock, RealTransport
 from portkey_migrate.systems.settings import KubeContext
 from tests.e2e.programs import find
 from tests.servers.conformance.cluster import Cluster
+from tests.support.journals import EMPTY_PLAN
 
 PERSON = "Person.home.example"
 CANARY = "not-for-the-journal"
@@ -66,7 +67,7 @@ def kubes(sides):
 
 
 def change_of(step, kubes):
-    context = Context("app/ann", "pm-1a2b-3", RealClock(), kubes, None, None, migration=NothingBegun())
+    context = Context("app/ann", "pm-1a2b-3", RealClock(), kubes, None, None, plan=EMPTY_PLAN, migration=NothingBegun())
     return Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
 
 

@@ -29,6 +29,7 @@ from portkey_migrate.systems.local.real import RealRun
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 from tests.support.cluster_with_pods import Cluster
 from tests.support.fake_clock import FakeClock
+from tests.support.journals import EMPTY_PLAN
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
 APP, CLAIM = "notes", "data"
@@ -123,7 +124,9 @@ class Home:
     def run(self, step: Any) -> CheckResult:
         unused: Any = None
         systems: Any = {"source": self.k3s, "exports": self.exports}
-        context = Context(f"app/{APP}", "pm-1a2b-3", self.clock, systems, unused, unused, migration=NothingBegun(), results=self.results)
+        context = Context(
+            f"app/{APP}", "pm-1a2b-3", self.clock, systems, unused, unused, plan=EMPTY_PLAN, migration=NothingBegun(), results=self.results
+        )
         change = Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
         self.exports.send(change, Observation(None), "3.1#1")
         self.clock.sleep(1)

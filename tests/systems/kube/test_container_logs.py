@@ -14,6 +14,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Ref
 from portkey_migrate.systems.kube.secret import masked_text
+from tests.support.journals import EMPTY_PLAN
 from tests.systems.api_servers import Api, error_reply, reply
 
 LOG, SECRETS = "/api/v1/namespaces/a/pods/web-1/log", "/api/v1/namespaces/a/secrets"
@@ -81,7 +82,7 @@ def test_masking_takes_little_time_for_any_text() -> None:
 def view(api: Api) -> Context:
     systems: Any = {"target": api.kube("target")}
     unused: Any = None
-    return Context("app/a", "", api.clock, systems, unused, unused, migration=NothingBegun())
+    return Context("app/a", "", api.clock, systems, unused, unused, plan=EMPTY_PLAN, migration=NothingBegun())
 
 
 def pod(**status: Any) -> dict[str, Any]:

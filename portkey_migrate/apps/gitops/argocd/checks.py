@@ -97,7 +97,7 @@ def target_gitops_is_paused(context: Context) -> CheckResult:
     for name, application in _applications(context, "target").items():
         if application is None:
             fix = f"commit {name} to the target's allow-list, with automated sync off"
-            if context.plan is not None and COPY_APPLICATIONS in context.plan.tasks:
+            if COPY_APPLICATIONS in context.plan.tasks:
                 verbs = ("rollback", "advance") if context.migration.reached(f"task/{COPY_APPLICATIONS}", "done") else ("advance",)
                 fix = " && ".join(f"migrate {verb} task {COPY_APPLICATIONS}" for verb in verbs)
             return block(f"Application {name} is not on the target", fix, cluster="target")

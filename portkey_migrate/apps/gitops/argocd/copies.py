@@ -69,7 +69,7 @@ class TakeOverRelease(CopyToArgoCd):
 
     def sent_only(self, context: Context) -> Fields:
         key = ObjectKey(self.object_kind, self.namespace, self.object)
-        if context.plan is None or (installation := installation_of(key, context.plan.tasks.values())) is None:
+        if (installation := installation_of(key, context.plan.tasks.values())) is None:
             raise Blocked(f"the plan no longer installs the chart of Application {self.object}", hint="migrate rollback task git-takes-over")
         fields = {path: value for path, value in super().sent_only(context).items() if path != "spec.syncPolicy"}
         return {**fields, "copy-content": {**fields["copy-content"], "overrides": installation.overrides}}

@@ -175,8 +175,7 @@ class StagedSync(Step):
 
     def _resources(self, context: Context) -> list[dict[str, Any]]:
         """Those that this app needs. An unknown custom resource that the plan does not list waits for the automatic sync."""
-        allowed = context.plan.copy_kinds if context.plan is not None else ()
-        resources = [resource for resource in self._listed(context) if not is_unknown(kind := _ref(resource).kind) or kind in allowed]
+        resources = [resource for resource in self._listed(context) if not is_unknown(kind := _ref(resource).kind) or kind in context.plan.copy_kinds]
         inventory = context.inventory
         if inventory is None or inventory.shared_deployer("Application", context.names("source").argocd_namespace, self.application) is None:
             return resources

@@ -199,7 +199,7 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
 
 def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:
     """The workloads with which other apps of a Kustomization or HelmRelease still run the digests that their moves have added."""
-    subjects = (f"app/{name}" for name in (context.plan.apps if context.plan is not None else ()))
+    subjects = (f"app/{name}" for name in context.plan.apps)
     inventories = (
         context.migration.recorded(subject) for subject in subjects if subject != context.subject and context.migration.reached(subject, "committed")
     )

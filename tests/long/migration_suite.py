@@ -34,7 +34,13 @@ SUBJECTS = {
     "app-left-on-k3s": "node/metal0",
 }
 #: The check or step that finds a scenario, besides the checks that name it.
-FOUND_BY = {"machine-lost-after-installation": "talos-runs-from-its-disk", "talos-learner-stuck": "node-has-joined", "vm-task-failed": "power-on"}
+FOUND_BY = {
+    "machine-lost-after-installation": "talos-runs-from-its-disk",
+    "talos-learner-stuck": "node-has-joined",
+    "vm-task-failed": "power-on",
+    "pods-do-not-fit": "plan-can-finish",  # its own check fails too, but an error names only the first
+    "node-reboots-itself": "k3s-keeps-quorum",
+}
 #: A task meets it, and not a machine.
 _OF_TASKS = ("foreign-snapshot",)
 

@@ -6,9 +6,11 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_voter, labels_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
+from portkey_migrate.core.cluster.names import KURED_LOCK
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.text import age, count
@@ -28,10 +30,10 @@ def _unhealthy(members: Mapping[str, Mapping[str, Any]]) -> list[str]:
 
 @check(
     scenario="member-unhealthy", reads=("source",),
-    sources="facts/etcd#removing-a-member, facts/k3s#what-a-node-says-about-etcd",
+    sources="facts/etcd#removing-a-member, facts/k3s#what-a-node-says-about-etcd, facts/k3s#unattended-reboots",
 )  # fmt: skip
 def k3s_keeps_quorum(context: Context) -> CheckResult:
-    """Every member of K3s' etcd is Ready and votes, so that a majority is left at each moment of the conversion."""
+    """Every member of K3s' etcd is Ready, votes and is not being rebooted by kured, so that a majority is left at each moment of the conversion."""
     members = _members(context)
     sick = _unhealthy(members)
     values = {"value": len(members) - len(sick), "threshold": len(members), "cluster": "source"}
@@ -39,6 +41,9 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
         return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", "kubectl get nodes", **values)
     if not members:
         return ok("K3s has no etcd members", **values)
+    locks = "".join(annotations_of(found).get(KURED_LOCK, "") for found in context.list("source", "DaemonSet"))
+    if rebooting := [name for name in members if f'"{name}"' in locks]:
+        return block(f"kured is rebooting {rebooting[0]}, a member of K3s' etcd", "wait until it has released its lock", **values)
     left = len(members) - (context.machine is not None and context.machine.name in members)
     return ok(f"{len(members)} of {len(members)} members vote; {left} stay", **values)
 

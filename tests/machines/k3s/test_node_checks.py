@@ -53,10 +53,17 @@ def host_path(path: str) -> dict[str, Any]:
     return pod("files", volumes=[{"hostPath": {"path": path}}])
 
 
+def kured_that_reboots(node):
+    kured = make_object("DaemonSet", "kured", "kube-system", spec={})
+    kured["metadata"]["annotations"] = {"weave.works/kured-node-lock": f'{{"nodeID":"{node}","TTL":0}}'}
+    return kured
+
+
 Fault = Callable[[Home], Any]
 FAULTS: list[tuple[str, Fault, str]] = [
     ("k3s-keeps-quorum", lambda h: h.source.put(server("metal0", ready=False)), "metal0"),
     ("k3s-keeps-quorum", lambda h: h.source.put(server("metal1", voter=False)), "metal1"),
+    ("k3s-keeps-quorum", lambda h: h.source.put(kured_that_reboots("metal1")), "kured is rebooting metal1"),
     ("pods-fit-on-other-nodes", lambda h: h.source.put(pod("big", memory="17Gi")), "big/big (memory)"),
     ("pods-fit-on-other-nodes", lambda h: h.source.put(pod("ollama", requests={GPU: "1"})), f"ollama/ollama ({GPU})"),
     ("pods-fit-on-other-nodes", lambda h: h.source.put(pod("pinned", nodeSelector={"kubernetes.io/hostname": "metal2"})), "its node selector"),

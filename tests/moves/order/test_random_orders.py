@@ -10,12 +10,13 @@ RELAY = (1 / 64, 0.01, 0, 1)  # GiB of memory, processors, GiB of disk, Pods
 
 
 def random_home(seed):
-    """Its apps fit on K3s. The first machine has no data."""
+    """Its apps fit on K3s. The first machine has no data. Each second home has large Pods, for which a drain can lack room."""
     dice = random.Random(seed)  # noqa: S311 (a seed makes a failure repeatable)
     count, servers = dice.randint(2, 6), dice.choice([1, 1, 3])
     machines = [Machine(f"m{n}", n >= count - servers, dice.choice([6, 8, 16]), dice.choice([2, 4]), 100, dice.random() < 0.4) for n in range(count)]
-    apps = []
+    apps, is_full = [], seed % 2
     for machine in machines:
+        apps += [App(f"app{len(apps)}", machine.memory - 5.5)] * (is_full and dice.random() < 0.5)
         for _ in range(dice.randint(1, 3)):
             data_on = machine.name if machine != machines[0] and dice.random() < 0.5 else ""
             name, needs_gpu = f"app{len(apps)}", machine.has_gpu and dice.random() < 0.3

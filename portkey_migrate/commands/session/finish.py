@@ -235,7 +235,8 @@ class Finisher:
             volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
             # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
             yield from (Listed(_K3S, "old volume, if on other storage" if machines else "old volume", name) for name in volumes)
-        yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept_files(context) if ref not in changes)
+        kept = (ref for ref in kept_files(context) if ref not in changes and (ref.system == "target" or not machines))
+        yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept)
         yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
             yield Listed(machine.name, "disks", "those that Talos was not installed on")

@@ -35,8 +35,7 @@ class Player:
         output = case.migrate("init --source-context attic --target-context cellar")
         apps = case.folder / "phases" / "apps.yaml"
         apps.write_text(apps.read_text().replace("{ decide: [copy, disk] }", "disk"))
-        case.edit("apps.yaml", {"apps": {"player": {"soak": "1s", "outage": "20m"}}})
-        case.edit("migration.yaml", {"target": {"talos": "v1.12.6"}})
+        case.edit("apps.yaml", {"apps": {"player": {"soak": "1s"}}})
         case.edit(case.settings, {"hosts": {"ssh": self.attic.ssh("admin"), "sudo": True}, "talos": {"talosctl": self.cellar.talosctl}})
         case.migrate(f"pin --replace --confirm {PLAN_NAME}")
         return output

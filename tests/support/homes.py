@@ -8,15 +8,23 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
+import yaml
+
 from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.apps.platform import platforms
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.session.plan_files import names
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan import loader
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
+from portkey_migrate.moves import methods
+from portkey_migrate.moves.inventory import read_inventory
+from tests.support.fake_cluster import FakeCluster
 from tests.support.lab_worlds import new_world
 
 #: Answers to what only the owner of a home knows, by a word of the question.
@@ -43,6 +51,11 @@ def home(world: str) -> Home:
     return Home(world, "Europe/Berlin", source, target)
 
 
+def home_with_objects(on_k3s, on_talos=()) -> Home:
+    source, target = (Contents.of(ClusterObjects.from_manifests(objects)) for objects in (on_k3s, on_talos))
+    return Home("home", "UTC", source, target if on_talos else None)
+
+
 def answer(folder: Path) -> None:
     """Replace each `decide:` with the first choice, or with a suitable value, and change nothing else."""
     for file in (folder / "phases").glob("*.yaml"):
@@ -66,3 +79,18 @@ def write(home: Home, folder: Path) -> Path:
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_text(text)
     return folder
+
+
+def planning_case(*names):
+    """The objects in these files of tests/commands/inspection/planning."""
+    folder = Path(__file__).parents[1] / "commands" / "inspection" / "planning"
+    return [found for name in names for found in yaml.safe_load_all((folder / f"{name}.yaml").read_text())]
+
+
+def context_of(home, plan, name, **systems):
+    """The context of an app before Talos exists, with its inventory."""
+    app, k3s = plan.apps[name], FakeCluster(found for _, found in home.source.cluster.items())
+    context = Context(f"app/{name}", "", None, {"source": k3s, **systems}, None, None, migration=NothingBegun(), app=app, plan=plan)
+    return replace(
+        context, products=platforms.names(plan.platforms), inventory=read_inventory(app, context, methods.METHODS[app.method].guarantee.data)
+    )

@@ -179,7 +179,7 @@ class MachineData:
 
     def _of_pods(self, owner: _PodOwner) -> Iterator[Data]:
         if owner.labels.get("app") in _CEPH_DAEMONS:
-            yield Data(CEPH, owner.namespace, f"Ceph daemon in {owner.what}", owner.machines)
+            yield Data(CEPH, owner.namespace, f"daemons of Ceph in {owner.namespace}", owner.machines)
             return
         yield from self._node_folders_of(owner)
         for share in filter(None, map(share_of, owner.spec.get("volumes") or ())):

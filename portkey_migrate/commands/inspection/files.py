@@ -15,7 +15,7 @@ from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import gitops, installs, schematics
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.example import example_folder
-from portkey_migrate.commands.inspection.folders import volume_lines
+from portkey_migrate.commands.inspection.folders import large_folders, method_line, volume_lines
 from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
@@ -57,8 +57,8 @@ def migration(home: Home) -> str:
             lines += [f"  {entry(key, name)}" for key, name in unusual_names(contents, products).items()]
         if side == "source" and not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
             lines += [f"  {entry('vms', vms, 'in Proxmox; each needs a snapshot before data moves')}"]
-        if side == "target" and home.converts_machines:
-            lines += [f"  {line}" for line in _new_cluster(home)]
+        if side == "target":
+            lines += [f"  {line}" for line in (_new_cluster(home) if home.converts_machines else _existing_cluster(home))]
         lines.append("")
     if home.all_at_once:
         place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
@@ -133,6 +133,13 @@ def _new_cluster(home: Home) -> Iterator[str]:
         yield "  " + entry("disk", disk, "GiB; for all copied claims when they are full. `migrate preflight` measures them" if claims else "GiB")
 
 
+def _existing_cluster(home: Home) -> Iterator[str]:
+    systems = (str(value_at(node, "status.nodeInfo.osImage")) for node in (home.target.all("Node") if home.target is not None else ()))
+    version = next((system.removeprefix("Talos (").rstrip(")") for system in systems if system.startswith("Talos (")), PROPOSED_TALOS)
+    if any(folder for app in home.apps for folder in large_folders(home, app)):
+        yield entry("talos", version, "talosctl needs this minor version to mount a disk")
+
+
 def _node(home: Home, machine: Machine) -> str:
     how: dict[str, Any] = {"vm": machine.vm} if machine.vm else {"mac": decide(f"the MAC address of {machine.name}")}
     how["becomes"], comment = "controlplane" if machine.name in home.order.control_planes else "worker", machine.description
@@ -165,7 +172,7 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
     proposal = home.proposals[app.name]
     notes = [proposal.reason, f"it calls {', '.join(app.calls)}" if app.calls else "", f"it runs only on {', '.join(app.nodes)}" if app.nodes else ""]
     notes += [f"clients reach it at {', '.join(app.addresses)}"] if app.addresses else []
-    lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), "    " + entry("method", proposal.method)]
+    lines = ["  " + entry(app.name, None, "; ".join(note for note in notes if note)), f"    {method_line(home, app)}"]
     if app.select:
         lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
     lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items() if key != "volumes"]
@@ -182,7 +189,9 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
         lines.append(
             "    " + entry("http", http, "null: it does not speak HTTP there" if not isinstance(http, str) and None in http.values() else "")
         )
-    if proposal.method == "database":
+    if any(large_folders(home, app)) and not home.all_at_once:
+        lines.append("    outage: 30m # with the time to carry a disk")
+    elif proposal.method == "database":
         lines.append("    outage: 10m")
     lines += [f"    {line}" for line in _devices(home, app)]
     if proposal.tell:

@@ -15,7 +15,7 @@ from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.ways import COPY, DISK
+from portkey_migrate.core.model.ways import COPY, DISK, REPLICATE, VolumeSettings, way_of_folder
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.yaml_writer import decide, entry
 from portkey_migrate.data.discovery import volume_of
@@ -29,14 +29,23 @@ _LARGE = 100 * GIB
 def volume_lines(home: Home, app: FoundApp) -> list[str]:
     """The key `volumes` of an app, with a question for each folder that can be large."""
     stated = home.proposals[app.name].settings.get("volumes", {})
-    asked = {name: {"way": decide([COPY, DISK])} for name in _large_folders(home, app)}
+    asked = {name: {"way": decide([COPY, DISK])} for name in large_folders(home, app)}
     if not asked:
         return [entry("volumes", stated)] if stated else []
-    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/disks.md has the `method`, `outage` and `node-names` for that)"
+    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/disks.md)"
     return [entry("volumes", None, meaning), *(f"  {entry(name, way)}" for name, way in (stated | asked).items())]
 
 
-def _large_folders(home: Home, app: FoundApp) -> Iterator[str]:
+def method_line(home: Home, app: FoundApp) -> str:
+    """The method is a question too if the answers can leave nothing to copy."""
+    proposal, on_disks = home.proposals[app.name], dict.fromkeys(large_folders(home, app), VolumeSettings(DISK))
+    copied = {*app.folders, *(f"{claim.namespace}/{claim.name}" for claim in app.claims if claim.way in (COPY, REPLICATE))}
+    if on_disks and all(way_of_folder(name, on_disks) == DISK for name in copied.difference(proposal.uncopied_folders)):
+        return entry("method", decide([COPY, "database" if proposal.databases else "handover"]), "the second one if each way below is `disk`")
+    return entry("method", proposal.method)
+
+
+def large_folders(home: Home, app: FoundApp) -> Iterator[str]:
     """The answer `copy` for a claim that shares its files with another one would accept that they are separated."""
     folders = [folder for folder in app.folders if folder not in home.proposals[app.name].uncopied_folders and not _ON_SYSTEM_DISK.match(folder)]
     yield from (folder for folder in folders if not any(folder.startswith(f"{other}/") for other in folders))

@@ -193,8 +193,8 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
         yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
     if lost := sorted({data.what for data in home.data_without_app}):
         yield f"No app takes this data to Talos. Move it, or name it in `leave-behind`, before its machine is converted: {', '.join(lost)}."
-    unaccounted = home.assignment.unaccounted()
-    if claims := [f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM]:
+    unaccounted, named = home.assignment.unaccounted(), {data.name for data in home.data_without_app}
+    if claims := sorted({f"{key.namespace}/{key.name}" for key in unaccounted if key.kind == CLAIM} - named):
         yield f"No app mounts these volume claims. {_ACCOUNT_FOR_THEM}: {', '.join(claims)}."
     if pods := [describe(key) for key in unaccounted if key.kind == "Pod"]:
         yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import dropwhile
 from pathlib import PurePosixPath
 
 from portkey_migrate.apps.assignment.assignment import Assignment
@@ -61,8 +62,9 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
 def _target(app: App, node: str, context: Context) -> tuple[str, str]:
     """The name and the address of the machine to which the disks of a node are carried."""
     joined = {found["metadata"]["name"]: address_of(found) for found in context.list("target", "Node")} if context.has_target else {}
-    names, planned = context.plan.node_names, context.plan.nodes
-    possible = sorted({*joined, *planned} - {node})
+    subjects = (item.subject for phase in context.plan.phases for row in phase.items for item in row)
+    later = {*dropwhile(lambda subject: subject != f"app/{app.name}", subjects)}
+    names, possible = context.plan.node_names, sorted({*joined, *(name for name in context.plan.nodes if f"node/{name}" not in later)} - {node})
     if names.get(node) == node or (node not in names and len(possible) > 1):
         fix = f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}"
         refuse(app, f"the plan does not say to which machine of Talos the disk of {node} is carried", fix)

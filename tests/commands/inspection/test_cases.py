@@ -233,7 +233,7 @@ def test_each_claim_that_does_not_move_is_named_and_left_to_the_operator(name, c
     case = Case(name, tmp_path)
     assert [f"{key.namespace}/{key.name}" for key in case.assignment.unaccounted()] == claims
     for texts in (list(warnings(case.home)), case.plan.doubts):
-        assert any(text.endswith(f"{', '.join(claims)}.") for text in texts)
+        assert [sum(claim in text for text in texts) for claim in claims] == [1] * len(claims)
     file = tmp_path / "phases" / "migration.yaml"
     file.write_text(file.read_text().replace("\n# leave-behind:", "\nleave-behind:").replace("\n#   ", "\n  "))
     assert assign(case.objects, load_plan(tmp_path)).unaccounted() == []

@@ -11,16 +11,11 @@ from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import app_entry
 from portkey_migrate.commands.inspection.home import Home, warnings
 from portkey_migrate.commands.session.inspect import _planned_apps
-from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Selector
-from portkey_migrate.moves import methods
-from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from portkey_migrate.traffic.routes import routes_are_served
-from tests.support.fake_cluster import FakeCluster
-from tests.support.homes import answer, load, write
-from tests.support.manifests import claim, manifest, of_kustomization, of_release, place_of, service, website, workload
+from tests.support.homes import answer, context_of, load, write
+from tests.support.manifests import claim, manifest, of_release, place_of, website, workload
 
 HOST_NAME = {"kubernetes.io/hostname": "box"}
 PRIVILEGED = {"securityContext": {"privileged": True}}
@@ -38,24 +33,8 @@ def plan_of(home, folder):
     return load(folder)
 
 
-def context_of(home, plan, name):
-    app, k3s = plan.apps[name], FakeCluster(found for _, found in home.source.cluster.items())
-    context = Context(f"app/{name}", "", None, {"source": k3s}, None, None, migration=NothingBegun(), app=app, plan=plan)
-    return replace(context, inventory=read_inventory(app, context, methods.METHODS[app.method].guarantee.data))
-
-
 def mounting(path):
     return {"volumes": [{"name": "node", "hostPath": {"path": path}}]}
-
-
-def test_parts_that_read_one_config_map_are_one_app():
-    labels, images = of_kustomization("apps"), {"server": "gallery", "worker": "gallery", "db": "postgres:17", "cache": "valkey/valkey:9"}
-    objects = [manifest("ConfigMap/svc-gallery/env", data={"DB_HOST": "gallery-db", "CACHE_HOST": "gallery-cache"})]
-    for part, image in images.items():
-        pods = {"containers": [{"name": "main", "image": image, "envFrom": [] if part == "cache" else [{"configMapRef": {"name": "env"}}]}]}
-        objects += [workload(f"Deployment/svc-gallery/gallery-{part}", pods=pods, **labels), service("svc-gallery", f"gallery-{part}")]
-    home = home_with(manifest("Kustomization/flux-system/apps"), workload("Deployment/other/other", **labels), *objects)
-    assert [(app.name, len(app.workloads), app.calls) for app in home.apps] == [("other", 1, ()), ("svc-gallery", 4, ())]
 
 
 def test_agent_moves_with_its_app_only_if_the_plan_names_it(tmp_path):

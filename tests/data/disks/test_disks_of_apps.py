@@ -2,7 +2,6 @@
 
 import shlex
 from dataclasses import replace
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -33,13 +32,14 @@ from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.rollback.without_talos import waits_for_talos
 from portkey_migrate.systems.k3s.mounts import Location
 from tests.support.fake_cluster import FakeCluster
+from tests.support.homes import answer, context_of, home_with_objects, load, planning_case, write
 from tests.support.manifests import assigned, claim, manifest, of_release, plan, workload
 
 UUID = "0b9c6a0e-4f3d-4f0b-9d59-6a1e0c7f2b22"
 PLACE = Location("", "/mnt/disk", "ext4", "/", UUID, "part", "0:0 755", "defaults,nofail", "", "")
 ON_DISK = VolumeSettings("disk")
 OBJECTS = [
-    *yaml.safe_load_all((Path(__file__).parent / "media-disk-in-the-machine.yaml").read_text()),
+    *planning_case("media-disk-in-the-machine"),
     manifest("Node//strong", {}, labels={"kubernetes.io/hostname": "strong"}, status={"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]}),
 ]
 NODES = {name: Node(name, 0, "worker") for name in ("strong", "small", "tiny")}
@@ -47,12 +47,16 @@ PLAYER = {"outage": 900, "volumes": {"/mnt/disk": ON_DISK}}
 FETCHER = workload("Deployment/fetcher/fetcher", pods={"volumes": [{"name": "films", "hostPath": {"path": "/mnt/disk/films"}}]})
 
 
+def hosts_with(place):
+    hosts = SimpleNamespace(place=place)
+    hosts.output = lambda _, line: "\n".join(hosts.place._replace(path=shlex.split(line.partition(")")[0])[-1])) + "\n"
+    return hosts
+
+
 def player(more=(), place=PLACE, node_names=(("strong", "small"),), **settings):
     """The context of the app, with its inventory."""
     whole = replace(plan({"player": PLAYER | settings}), nodes=NODES, node_names=dict(node_names))
-    hosts = SimpleNamespace(place=place)
-    hosts.output = lambda _, line: "\n".join(hosts.place._replace(path=shlex.split(line.partition(")")[0])[-1])) + "\n"
-    systems = {"source": FakeCluster([*OBJECTS, *more]), "hosts": hosts}
+    systems = {"source": FakeCluster([*OBJECTS, *more]), "hosts": hosts_with(place)}
     context = Context("app/player", "", None, systems, None, None, migration=NothingBegun(), app=whole.apps["player"], plan=whole)
     context.inventory = read_inventory(context.app, context, methods.METHODS[context.app.method].guarantee.data)
     context.migration.expected = context.migration.recorded = lambda _: context.inventory
@@ -70,6 +74,17 @@ def test_init_asks_about_the_outermost_folder_and_says_that_a_copy_is_refused():
     assert yaml.safe_load("\n".join(app_entry(home, home.apps[0])))["player"]["volumes"] == {"/mnt/disk": {"way": {"decide": ["copy", "disk"]}}}
     (refusal,) = refusals(home)
     assert refusal.startswith("player is refused with the way `copy`: player uses the folder /mnt/disk/films")
+
+
+def test_answers_to_the_questions_of_init_suffice_for_a_disk(tmp_path):
+    """Of the two other machines, only one runs Talos when the app moves."""
+    pod = manifest("Pod/fetcher/fetcher", {**FETCHER["spec"]["template"]["spec"], "nodeName": "strong"}, owner=FETCHER)
+    home = home_with_objects([*planning_case("_three-machines"), FETCHER, pod])
+    apps = write(home, tmp_path) / "phases" / "apps.yaml"
+    apps.write_text(apps.read_text().replace("decide: [copy, ", "decide: ["))
+    answer(tmp_path)
+    context = context_of(home, load(tmp_path), "fetcher", hosts=hosts_with(PLACE))
+    assert (context.app.method, [disk.target_node for disk in context.inventory.disks]) == ("handover", ["small"])
 
 
 def test_folders_inside_each_other_move_with_one_disk():

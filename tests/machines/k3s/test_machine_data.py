@@ -108,7 +108,7 @@ LOST = {
     "NFS by a Service's name": ([nfs("nfs.notes.svc.cluster.local"), *NFS_SERVER], "(nfs.notes.svc.cluster.local:/export)"),
     "NFS by a Service without Pods": ([nfs("10.43.0.9"), service(), SLICE], "10.43.0.9:/export"),
     "NFS in a Pod": ([workload({"nfs": {"server": ADDRESS, "path": "/media"}})], f"NFS folder {ADDRESS}:/media of Deployment notes/web"),
-    "Ceph monitor": ([workload(name="mon-a", labels={"app": "rook-ceph-mon"}, **on("metal2"))], "Ceph daemon in Deployment notes/mon-a"),
+    "Ceph monitor": ([workload(name="mon-a", labels={"app": "rook-ceph-mon"}, **on("metal2"))], "daemons of Ceph in notes"),
     "claim on Ceph in K3s": ([OSD, volume(csi={"driver": "rook-ceph.rbd.csi.ceph.com"})], "claim notes/data on Ceph"),
     "Longhorn replica": ([LONGHORN, replica("metal2")], "claim notes/data on Longhorn"),
 }

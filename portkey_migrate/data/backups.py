@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
+from functools import wraps
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import annotations_of
@@ -23,8 +24,9 @@ from portkey_migrate.apps.storage.volsync import (
 )
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core import text
-from portkey_migrate.core.checks import WITH_DATA, check
+from portkey_migrate.core.checks import WITH_DATA, CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import Ref, value_at
@@ -41,20 +43,25 @@ _RETAIN = 'commit to its values: replicationSource: {retain: {last: "3", daily: 
 _NEVER_BACKED_UP = "no backup by VolSync was found, so only this move keeps an earlier version of its data"
 _BACK_UP = "commit a ReplicationSource for the app"
 _REPOSITORY = "RESTIC_REPOSITORY"
+_SECRET = "spec.restic.repository"  # noqa: S105 (the field that names it)
 _OTHER_MOVER = "its mover is not restic"
 _FIRST_SYNC_WITHIN = 600.0  # seconds after the creation of a ReplicationSource (facts/volsync#first-sync)
 
 
-def _of_each_backup(context: Context, check_one: Callable[[Ref, Mapping[str, Any]], CheckResult]) -> CheckResult:
-    """The first problem of the ReplicationSources on the source. If the app has none, only `backup-is-fresh` warns of that."""
+def _of_each_backup(check_one: Callable[[Context, Ref, Mapping[str, Any]], CheckResult]) -> CheckFunction:
+    """Makes a check of an app from that of one ReplicationSource on the source. If the app has none, only `backup-is-fresh` warns of that."""
 
-    def check_source(ref: Ref) -> CheckResult:
-        source = context.get(ref).object
-        if source is None:
-            return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
-        return check_one(ref, source)
+    @wraps(check_one)
+    def check_all(context: Context) -> CheckResult:
+        result = skip("the app has no ReplicationSource", cluster="source")
+        for ref in _backups(context, "source"):
+            if (source := context.get(ref).object) is None:
+                return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
+            if not (result := check_one(context, ref, source)).passes:
+                break
+        return result
 
-    return first_problem(map(check_source, _backups(context, "source")), none=skip("the app has no ReplicationSource", cluster="source"))
+    return check_all
 
 
 def _backups(context: Context, side: str) -> list[Ref]:
@@ -69,9 +76,10 @@ def backup_is_fresh(context: Context) -> CheckResult:
     """The newest finished backup of the source is so recent that at most one scheduled run was missed since."""
     if not inventory_of(context).backups:
         return warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="source")
-    return _of_each_backup(context, lambda ref, source: _is_fresh(context, ref, source))
+    return _is_fresh(context)
 
 
+@_of_each_backup
 def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     ended = value_at(source, "status.lastSyncTime")
     schedule = str(value_at(source, "spec.trigger.schedule") or "")
@@ -103,12 +111,9 @@ def _in_hours(time: timedelta) -> str:
     data=WITH_DATA, scenario="backup-empty-but-successful", when="between", reads=("source",), timeout=1800.0,
     sources="facts/volsync#success-without-data, facts/volsync#log-in-the-status",
 )  # fmt: skip
-def backup_is_real(context: Context) -> CheckResult:
+@_of_each_backup
+def backup_is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """The newest backup of the source saved a snapshot. VolSync also reports success for an empty backup."""
-    return _of_each_backup(context, lambda ref, source: _is_real(context, ref, source))
-
-
-def _is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     status = value_at(source, "status") or {}
     backup = context.changes.get(f"safety-backup:source/{ref.name}")
     tag = (backup.after or {}).get("spec.trigger.manual") if backup is not None else None
@@ -122,7 +127,8 @@ def _is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResu
         return result
     patch = ["patch", "replicationsource", ref.name, "--type=merge", "-p", '{"spec":{"trigger":{"manual":"again"}}}']
     again = ["# for another backup; remove `manual` when it has ended:", f"kubectl {text.shell_line(['-n', ref.namespace, *patch])}"]
-    return result.changed(fix="\n".join([_log_command(ref), *again]))
+    log = f"kubectl get replicationsource/{shell_word(ref.name)} -n {shell_word(ref.namespace)} -o jsonpath='{{.status.latestMoverStatus.logs}}'"
+    return result.changed(fix="\n".join([log, *again]))
 
 
 def _saved(source: Mapping[str, Any], side: str, *, new: bool) -> CheckResult:
@@ -139,16 +145,11 @@ def _status_values(status: Mapping[str, Any]) -> dict[str, Any]:
     return {**values, "begun": None if began is None else datetime.fromtimestamp(began, tz=UTC).isoformat()}
 
 
-def _log_command(ref: Ref) -> str:
-    """The command that prints the log of the backup."""
-    command = f"kubectl get replicationsource/{shell_word(ref.name)} -n {shell_word(ref.namespace)}"
-    return command + " -o jsonpath='{.status.latestMoverStatus.logs}'"
-
-
 @check(data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
-def backup_keeps_three(context: Context) -> CheckResult:
+@_of_each_backup
+def backup_keeps_three(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
-    return _of_each_backup(context, lambda _, source: keeps_enough(source, context.now()) if uses_restic(source) else skip(_OTHER_MOVER))
+    return keeps_enough(source, context.now()) if uses_restic(source) else skip(_OTHER_MOVER)
 
 
 def keeps_enough(source: Mapping[str, Any], now: datetime) -> CheckResult:
@@ -177,12 +178,9 @@ def _kept_within(duration: str, schedule: str, now: datetime) -> int:
     reads=("source",),
     sources="facts/volsync#trigger-during-a-sync",
 )
-def volsync_is_idle(context: Context) -> CheckResult:
+@_of_each_backup
+def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """No backup of the app is running. VolSync would report the running backup as the one that the move requests."""
-    return _of_each_backup(context, lambda _, source: _volsync_is_idle(context, source))
-
-
-def _volsync_is_idle(context: Context, source: Mapping[str, Any]) -> CheckResult:
     free, reason = is_idle(source)
     values = {"value": reason, "threshold": "no lastSyncStartTime", "cluster": "source"}
     if context.key and value_at(source, "spec.trigger.manual") == f"{context.key}-backup":
@@ -195,21 +193,20 @@ def _volsync_is_idle(context: Context, source: Mapping[str, Any]) -> CheckResult
 
 
 @check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
-def restic_has_one_writer(context: Context) -> CheckResult:
+@_of_each_backup
+def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """No other ReplicationSource on either cluster writes to the app's repository: each would delete the other's backups."""
-    return _of_each_backup(context, lambda ref, source: _has_one_writer(context, ref) if uses_restic(source) else skip(_OTHER_MOVER))
-
-
-def _has_one_writer(context: Context, ref: Ref) -> CheckResult:
-    repository = _repository(context, "source", ref.namespace, ref.name)
+    if not uses_restic(source):
+        return skip(_OTHER_MOVER)
+    repository = _repository(context, "source", ref.namespace, value_at(source, _SECRET))
     if repository is None:
         return unknown(f"the repository of {ref.name} is not known: its Secret has no {_REPOSITORY}", cluster="source")
     other_writers = [
-        f"{side} {source['metadata']['namespace']}/{source['metadata']['name']}"
+        f"{side} {name_of(other)}"
         for side in ("source", "target")
-        for source in context.list(side, "ReplicationSource", ref.namespace)
-        if (side, source["metadata"]["name"]) != ("source", ref.name)
-        and _repository(context, side, ref.namespace, source["metadata"]["name"]) == repository
+        for other in context.list(side, "ReplicationSource", ref.namespace)
+        if (side, other["metadata"]["name"]) != ("source", ref.name)
+        and _repository(context, side, ref.namespace, value_at(other, _SECRET)) == repository
     ]
     values = {"value": 1 + len(other_writers), "threshold": 1, "cluster": "both"}
     if other_writers:
@@ -220,13 +217,8 @@ def _has_one_writer(context: Context, ref: Ref) -> CheckResult:
 _OWN_REPOSITORY = "commit for the target, with another path for each cluster and claim: RESTIC_REPOSITORY: /repository/NAME-talos"
 
 
-def _repository(context: Context, side: str, namespace: str, name: str) -> str | None:
-    """The HMAC of the repository path of a ReplicationSource."""
-    source = context.get(Ref(side, "ReplicationSource", namespace, name)).object or {}
-    return _of_secret(context, side, namespace, str(value_at(source, "spec.restic.repository") or ""))
-
-
-def _of_secret(context: Context, side: str, namespace: str, secret: str) -> str | None:
+def _repository(context: Context, side: str, namespace: str, secret: str | None) -> str | None:
+    """The HMAC of the repository path in a Secret."""
     found = context.get(Ref(side, "Secret", namespace, secret)).object if secret else None
     value = (found or {}).get("data", {}).get(_REPOSITORY)
     return str(value) if value else None
@@ -260,14 +252,14 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     """The name of each ReplicationSource, with the HMACs of its repository paths on the source and on the target."""
     namespaces = context.inventory.namespaces if context.inventory is not None else ("",)
     for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
-        meta, secret = replication_source["metadata"], str(value_at(replication_source, "spec.restic.repository") or "")
+        meta, secret = replication_source["metadata"], str(value_at(replication_source, _SECRET) or "")
         inventory = context.inventory
         if inventory is not None and not inventory.owns_whole_namespaces and f"{meta['namespace']}/{meta['name']}" not in inventory.backups:
             continue  # it belongs to another app of the namespace
-        source = _of_secret(context, "source", meta["namespace"], secret)
+        source = _repository(context, "source", meta["namespace"], secret)
         on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}
-        named = value_at(on_target, "spec.restic.repository") or secret_on_target(context, meta["namespace"], secret)
-        target = _of_secret(context, "target", meta["namespace"], str(named))
+        named = value_at(on_target, _SECRET) or secret_on_target(context, meta["namespace"], secret)
+        target = _repository(context, "target", meta["namespace"], str(named))
         if source and target:
             yield f"{meta['namespace']}/{meta['name']}", source, target
 

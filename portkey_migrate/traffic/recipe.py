@@ -17,19 +17,21 @@ from portkey_migrate.core.model.relays import OTHER_SIDE, Relay
 from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
 from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge
+from portkey_migrate.traffic.relays.entrance import SIDES
 from portkey_migrate.traffic.relays.policies import admit_relay, guard_standby
 from portkey_migrate.traffic.relays.steps import (
     ActivateRelay,
     CloseTo,
     EndLeadBack,
     LeadBack,
+    MakeRelay,
+    MakeRelaySecret,
+    MakeToService,
     OpenTo,
     RestoreSelector,
     SelectOnlyRelays,
     Settle,
     StandByRelay,
-    lead_to_source,
-    prepare_way_to_target,
 )
 
 #: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik can take 2 s, and ingress-nginx 4.3 s (docs/facts).
@@ -52,11 +54,7 @@ class Traffic:
 
     def prepare(self, *, stops: bool) -> list[Item]:
         """After the entrances and the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
-        relays = (
-            step
-            for relay in self.inventory.relays
-            for step in (*admit_relay("source", relay), *prepare_way_to_target(relay), *admit_relay("target", relay), *lead_to_source(relay))
-        )
+        relays = (step for relay in self.inventory.relays for side in SIDES for step in way_from(side, relay))
         return [*guard_standby(self.inventory), *relays, Check("relays-are-ready")] if self.inventory.relays else []
 
     def remove(self, *, stops: bool) -> list[Item]:
@@ -201,6 +199,11 @@ class Traffic:
         """Only the last step waits, and the first one, whose undo is the last."""
         relays = self.inventory.relays
         return [step(side, relay, settle if relay in (relays[0], relays[-1]) else 0.0, effect, undo_effect) for relay in relays]
+
+
+def way_from(side: Side, relay: Relay) -> list[Step]:
+    """Lets users and callers on a side reach a workload on the other one. The way from K3s carries nothing until it is switched."""
+    return [*admit_relay(side, relay), MakeToService(OTHER_SIDE[side], relay), MakeRelaySecret(side, relay), MakeRelay(side, relay)]
 
 
 def _switchover(relay: Relay) -> OpenTo:

@@ -28,9 +28,9 @@ from portkey_migrate.traffic.answers import record
 from portkey_migrate.traffic.answers.checks import NOT_SERVED, compare
 from portkey_migrate.traffic.answers.record import Comparison, describe
 from portkey_migrate.traffic.dns import look_up
+from portkey_migrate.traffic.recipe import way_from
 from portkey_migrate.traffic.relays.entrance import prepare_entrances
-from portkey_migrate.traffic.relays.policies import admit_relay
-from portkey_migrate.traffic.relays.steps import ActivateRelay, OpenTo, prepare_way_to_target
+from portkey_migrate.traffic.relays.steps import ActivateRelay, OpenTo
 
 _IS_STOPPED = "app-was-stopped-on-talos"
 
@@ -65,7 +65,7 @@ def _fence(inventory: AppInventory) -> list[Step]:
 
 
 def _relays(inventory: AppInventory) -> list[Step]:
-    objects = [step for relay in inventory.relays for step in (*admit_relay("source", relay), *prepare_way_to_target(relay))]
+    objects = [step for relay in inventory.relays for step in way_from("source", relay)]
     return [*objects, *(OpenTo("target", relay) for relay in inventory.relays), *(ActivateRelay("source", relay) for relay in inventory.relays)]
 
 

@@ -116,11 +116,7 @@ class MakeEntrance(_OfEntrance):
     object_kind: ClassVar[str] = "Deployment"
 
     def sent_only(self, context: Context) -> Fields:
-        return objects.entrance_deployment(image_of(context), context.key)
-
-
-def image_of(context: Context) -> str:
-    return context.plan.relay_image
+        return objects.entrance_deployment(context.plan.relay_image, context.key)
 
 
 def node_ports_of(context: Context, side: Side) -> list[int]:

@@ -21,7 +21,7 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
-from portkey_migrate.traffic.relays.entrance import MakeOnce, image_of, node_ports_of
+from portkey_migrate.traffic.relays.entrance import MakeOnce, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_addresses, relay_pods, resources_beside
 
 
@@ -102,7 +102,7 @@ class MakeRelay(OfRelay, MakeOnce):
         return objects.relay_replica_set(
             self.relay,
             ACTIVE if self.side == "target" else STANDBY,
-            image_of(context),
+            context.plan.relay_image,
             context.key,
             priority_class=RELAY_PRIORITY if context.inventory is not None and context.inventory.fence(self.side) == BY_QUOTA else "",
             resources=resources_beside(quotas, limit_ranges),
@@ -286,16 +286,6 @@ def _has_switched(side: Side, recorded_changes: Mapping[str, Change]) -> bool:
     """Whether a move may have led the Services of a side elsewhere: those of K3s to a relay, or those of Talos to the app."""
     steps = ("activate-relay",) if side == "source" else ("stand-by-relay", "scale-up", "unsuspend")
     return any(name.startswith(f"{step}:{side}/") for name in recorded_changes for step in steps)
-
-
-def lead_to_source(relay: Relay) -> list[Step]:
-    """Lets users and callers on Talos reach a workload that runs on K3s."""
-    return [MakeToService("source", relay), MakeRelaySecret("target", relay), MakeRelay("target", relay)]
-
-
-def prepare_way_to_target(relay: Relay) -> list[Step]:
-    """The same for the other direction. It carries nothing until it is switched."""
-    return [MakeToService("target", relay), MakeRelaySecret("source", relay), MakeRelay("source", relay)]
 
 
 # ---- while the Pods of an app end ----

@@ -22,9 +22,8 @@ from portkey_migrate.core.model import App, AppInventory, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.steps import Step
+from portkey_migrate.traffic.recipe import way_from
 from portkey_migrate.traffic.relays.discovery import read_relays
-from portkey_migrate.traffic.relays.policies import admit_relay
-from portkey_migrate.traffic.relays.steps import lead_to_source
 from portkey_migrate.traffic.stand_ins.steps import COPIED_KINDS, AddStandIns, StandIn, StandInCopy, StandInNamespace
 
 
@@ -62,7 +61,7 @@ def steps_of(stand_in: AppStandIn, context: Context) -> Iterator[Step]:
     yield from map(StandInNamespace, stand_in.namespaces)
     yield from (StandInCopy(ref.kind, ref.namespace, ref.name) for ref in stand_in.objects)
     for relay in (relay if f"app/{stand_in.app}" == context.subject else replace(relay, replicas=1) for relay in stand_in.relays):
-        yield from (StandIn(step.data()) for step in (*admit_relay("target", relay), *lead_to_source(relay)))
+        yield from (StandIn(step.data()) for step in way_from("target", relay))
 
 
 def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStandIn | None:

@@ -62,6 +62,11 @@ class Context:
     def now(self) -> datetime:
         return self.clock.now()
 
+    def seconds_since(self, event: str) -> float:
+        """The time since the first call for this event, for a step or a check that is repeated."""
+        now = self.clock.monotonic()
+        return now - float(self.observations.setdefault(event, now))
+
     @property
     def has_target(self) -> bool:
         """Whether the new cluster exists."""

@@ -244,8 +244,7 @@ class CopyVolume(_OfPass):
 
     def _pause(self, context: Context) -> float:
         """The pause grows with the pass. In the last one it is downtime."""
-        now = context.clock.monotonic()
-        passed: float = now - context.observations.setdefault(f"began:{self.name}", now)
+        passed = context.seconds_since(f"began:{self.name}")
         return min(max(passed / 10, 0.03) if self.copy == LAST else max(passed / 4, 0.25), _LONGEST_PAUSE)
 
     def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
@@ -306,8 +305,7 @@ class CopyVolume(_OfPass):
         """Why no files arrive yet."""
         pods = [(ref, context.get(ref).object) for ref in map(self._pass.pod, self._pass.sides())]
         problems = [f"on the {ref.system}: {why}" for ref, pod in pods if pod is not None and (why := explain(context, ref, [pod])[0])]
-        now = context.clock.monotonic()
-        is_early = now - context.observations.get(f"began:{self.name}", now) < _USUAL_START
+        is_early = context.seconds_since(f"began:{self.name}") < _USUAL_START
         if warning.startswith("No connection") and (is_early or value_at(pods[0][1], "status.phase") == "Pending"):
             warning = f"its Pod on the {self._pass.receiver} is starting"
         return "; ".join([warning or "the pass is starting", *problems])

@@ -147,8 +147,7 @@ def has_released(context: Context, side: str, address: str, own: Collection[str]
     if holders := list(dict.fromkeys([*pools.holders_of(context, side, address), *asking])):
         waiting = not_yet(f"{listed(holders)} still has {address} on {cluster}", waits_for=f"{cluster} to release the address", cluster=side)
         return waiting.changed(fix=f"on {cluster}, give {listed(holders)} another address or another type, then repeat the command")
-    now = context.clock.monotonic()
-    if now - context.observations.setdefault(f"{address} free on the {side} since", now) < _WITHDRAWAL:
+    if context.seconds_since(f"{address} free on the {side}") < _WITHDRAWAL:
         return not_yet(f"{cluster} has just released {address}", waits_for=f"the nodes of {cluster} to stop announcing it", cluster=side)
     return ok(f"{cluster} has released {address}", cluster=side)
 

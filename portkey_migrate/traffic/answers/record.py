@@ -357,8 +357,7 @@ class Comparison:
 
     def waited(self, name: str) -> float:
         """Seconds since the check of this name has first had to wait."""
-        now = self.context.clock.monotonic()
-        return now - float(self.context.observations.setdefault(f"wait of {name}:{self.subject}", now))
+        return self.context.seconds_since(f"wait of {name}:{self.subject}")
 
     def send(self, name: str, requests: Sequence[Request], waits_for: Collection[Severity]) -> list[Difference]:
         """The differences, the worst first.

@@ -81,9 +81,7 @@ class OpenToCalls(_CallStep):
         place = self.side, self.namespace, self.service
         if address := _address(context, *place):
             return ok(f"has the address {address}")
-        now = context.clock.monotonic()
-        seconds = now - context.observations.setdefault(f"{self.name} since", now)
-        if seconds >= _ADDRESS_TIMEOUT:
+        if context.seconds_since(f"began:{self.name}") >= _ADDRESS_TIMEOUT:
             return ok("gets no address, so a port of a node is used")
         watch = Ref(self.side, "Service", self.namespace, "")
         return not_yet("has no address yet", watch, "an address for the Service", **{RETRY_AFTER: _ADDRESS_TIMEOUT})

@@ -41,8 +41,7 @@ class OfRelay(Step):
 
     def _seconds_left(self, seconds: float, change: Change, context: Context) -> float:
         """Of a time that begins when the change is first verified."""
-        now = context.clock.monotonic()
-        return float(seconds - (now - context.observations.setdefault(f"{self.name} {change.after} {context.key}", now)))
+        return seconds - context.seconds_since(f"{self.name} {change.after} {context.key}")
 
     def _settled(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
         left = self._seconds_left(seconds, change, context) if result.passes else 0.0
@@ -322,9 +321,9 @@ class SelectOnlyRelays(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """An operator may restore the selector at once. The app then ends as in a rolling update."""
-        now, settle = context.clock.monotonic(), 0.0 if (change.before or {}).get(_ONLY_RELAYS) else self.settle
-        left = settle - (now - context.observations.setdefault(f"{self.name} {context.key}", now))
-        return ok() if left <= 0 else not_yet("the app may still get requests", waits_for="ingress controllers to follow", **{RETRY_AFTER: left})
+        settle = 0.0 if (change.before or {}).get(_ONLY_RELAYS) else self.settle
+        left = settle - context.seconds_since(f"{self.name} {context.key}")
+        return ok() if left <= 0 else not_yet("the app may still get requests", None, "ingress controllers to follow", **{RETRY_AFTER: left})
 
 
 class RestoreSelector(SelectOnlyRelays):

@@ -9,7 +9,7 @@ from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.steps import Step
-from portkey_migrate.traffic.earlier_releases.calls import stop_leading_to_source
+from portkey_migrate.traffic.earlier_releases.calls import StopLeadingCalls
 from portkey_migrate.traffic.relays.beside_apps import ExcludeRelays, RestoreBudget, StopRelay
 from portkey_migrate.traffic.relays.entrance import SIDES, prepare_entrances
 from portkey_migrate.traffic.relays.policies import admit_copies
@@ -28,7 +28,8 @@ def after_relays(inventory: AppInventory) -> list[Item]:
     """When the relays are ready, they replace the way on which an earlier release has led callers from Talos to K3s."""
     if not inventory.has_relays:
         return []
-    return [*_budgets(ExcludeRelays, "target", inventory), *stop_leading_to_source(inventory), *admit_copies(inventory)]
+    stops = (StopLeadingCalls("target", service.namespace, service.name) for service in inventory.called)
+    return [*_budgets(ExcludeRelays, "target", inventory), *stops, *admit_copies(inventory)]
 
 
 def after_move(inventory: AppInventory) -> list[Item]:

@@ -240,27 +240,6 @@ def _open(side: Side, namespace: str, service: str) -> list[Step]:
     return [OpenToCalls(side, namespace, service, node_ports=False), OpenNodePorts(side, namespace, service)]
 
 
-def lead_back_to_source(inventory: AppInventory) -> list[Step]:
-    """For callers that have moved after the app."""
-    return [LeadCallsBack("target", service.namespace, service.name) for service in inventory.called]
-
-
-def stop_leading_to_source(inventory: AppInventory) -> list[Step]:
-    """For callers that have moved before the app."""
-    return [StopLeadingCalls("target", one.namespace, one.name) for one in inventory.called]
-
-
-def end_leading_to_source(inventory: AppInventory) -> list[Step]:
-    """For an app that leaves Talos, as a caller or as the called one."""
-    places = dict.fromkeys((service.namespace, service.name) for service in (*inventory.calls, *inventory.called))
-    return [EndLeadingCalls("target", *place) for place in places]
-
-
-def lead_to_target(inventory: AppInventory) -> list[Step]:
-    """For callers that stay on the source."""
-    return [LeadCalls("source", one.namespace, one.name) for one in inventory.called]
-
-
 def called_by_earlier_moves(inventory: AppInventory, context: Context) -> tuple[CalledService, ...]:
     """The Services of an app whose callers on Talos an earlier release has led to K3s, without a relay."""
 

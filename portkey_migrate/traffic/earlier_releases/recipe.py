@@ -9,13 +9,7 @@ from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.core.items import Check, Item, Undo, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.steps import Step
-from portkey_migrate.traffic.earlier_releases.calls import (
-    end_leading_to_source,
-    lead_back_to_source,
-    lead_to_target,
-    prepare_called_services,
-    stop_leading_to_source,
-)
+from portkey_migrate.traffic.earlier_releases.calls import EndLeadingCalls, LeadCalls, LeadCallsBack, StopLeadingCalls, prepare_called_services
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import ClosedService, CloseRoute, ProbeIngress, ProxyEndpoints, ProxyService, Route
 from portkey_migrate.traffic.earlier_releases.traefik import (
     ProbeMiddleware,
@@ -55,19 +49,21 @@ class Rerouting:
         """The namespaces are deleted last, with those of the app."""
         calls = prepare_called_services(self.inventory)
         routes = self.prepare(stops=stops)[len(calls) :]
-        return [*undo(routes), *end_leading_to_source(self.inventory), *undo(step for step in calls if not isinstance(step, MakeNamespace))]
+        services = (*self.inventory.calls, *self.inventory.called)
+        ends = dict.fromkeys(EndLeadingCalls("target", service.namespace, service.name) for service in services)
+        return [*undo(routes), *ends, *undo(step for step in calls if not isinstance(step, MakeNamespace))]
 
     def stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
         if side == "source":
             return [*stop]
         closed = [close for _, close in self._routes()]
-        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(lead_to_target(self.inventory)), *stop]
+        return [*closed, *([Check("route-is-closed")] if closed else []), *undo(self._for_callers(LeadCalls, "source")), *stop]
 
     def before_start(self, side: Side) -> list[Item]:
-        return [*stop_leading_to_source(self.inventory)] if side == "target" else []
+        return [*self._for_callers(StopLeadingCalls, "target")] if side == "target" else []
 
     def switch_over(self) -> list[Item]:
-        return [*(switch for switch, _ in self._routes()), *lead_to_target(self.inventory)]
+        return [*(switch for switch, _ in self._routes()), *self._for_callers(LeadCalls, "source")]
 
     def switch_back(self) -> list[Item]:
         answers = [Check("source-answers")] if self.inventory.hosts else []
@@ -79,16 +75,20 @@ class Rerouting:
     after_start = after_downtime = make_room = beside_target = beside_source = _only_for_relays
 
     def hand_over(self) -> list[Item]:
-        return [*(switch for switch, _ in self._routes()), *stop_leading_to_source(self.inventory), *lead_to_target(self.inventory)]
+        return [*(switch for switch, _ in self._routes()), *self._for_callers(StopLeadingCalls, "target"), *self._for_callers(LeadCalls, "source")]
 
     def hand_back(self) -> list[Item]:
-        return [*(Undo(switch) for switch, _ in self._routes()), *undo(lead_to_target(self.inventory)), *self._lead_callers_back()]
+        return [*(Undo(switch) for switch, _ in self._routes()), *undo(self._for_callers(LeadCalls, "source")), *self._lead_callers_back()]
 
     def around_stop(self, side: Side, stop: Sequence[Item]) -> list[Item]:
         return [*stop]
 
+    def _for_callers(self, step: type[LeadCalls | StopLeadingCalls], side: Side) -> list[Step]:
+        """One step for each Service of the app that others call. `side`: where these callers are."""
+        return [step(side, service.namespace, service.name) for service in self.inventory.called]
+
     def _lead_callers_back(self) -> list[Item]:
-        return [*undo(stop_leading_to_source(self.inventory)), *lead_back_to_source(self.inventory)]
+        return [*undo(self._for_callers(StopLeadingCalls, "target")), *self._for_callers(LeadCallsBack, "target")]
 
     def probes(self, side: Side) -> list[Step]:
         """The objects of a path on which the route is tested before users need it."""

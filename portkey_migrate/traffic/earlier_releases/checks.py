@@ -6,7 +6,6 @@ from typing import Any
 
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Host, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import inventory_of
@@ -46,10 +45,7 @@ def only_nodes_reach_called_services(context: Context) -> CheckResult:
 @of_all_hosts
 def route_is_closed(context: Context, address: str, host: Host) -> CheckResult:
     """Users get 503 at the source's address, on each host, so they cannot write while the app changes clusters."""
-    try:
-        reply = context.fetch(address, host.name, host.path, port=host.public_port)
-    except Unreachable as error:
-        return not_yet(error.what, waits_for="the ingress to reload")
+    reply = context.fetch(address, host.name, host.path, port=host.public_port)
     values: dict[str, Any] = {"value": reply.status, "threshold": 503, "address": address, "cluster": "source"}
     if reply.status == 503:  # noqa: PLR2004 (an HTTP status)
         return ok(f"{host.name}{host.path} answers 503", **values)

@@ -167,17 +167,13 @@ class Route(Step):
         return {"spec.rules": redirected(observed.object or {}, own(context, PROXY), host.public_port), **_upstream(host)}
 
 
-class CloseRoute(Step):
+class CloseRoute(Route):
     """Answers users with 503 while a rollback moves the app back to the source. It changes the same fields as `Route`."""
 
     kind = "close"
     name_format = "close:source/{ingress}"
     effect = "routes:nobody"
-    namespace: str
-    ingress: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("source", "Ingress", self.namespace, self.ingress)
+    switchover = False
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         off = dict.fromkeys(_upstream(_host(context, self.namespace, self.ingress)))

@@ -10,7 +10,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.model import Change, Fields, Host, Observation, Ref, escape_key
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.traffic.earlier_releases import probe_checks
 from portkey_migrate.traffic.earlier_releases.ingress_nginx import OnSource, ProbeIngress, ProxyService, closed_service, own, redirected, rule, tls
@@ -84,10 +84,13 @@ class TraefikProbe(ProbeIngress):
         }
 
 
-class _Backend(Step):
-    """Changes the backend of an Ingress or an IngressRoute of the source."""
+class TraefikRoute(Step):
+    """The switchover: makes the target's ingress the backend of a route of the source. From its first attempt, new writes may land on Talos."""
 
+    kind = "traefik-route"
     name_format = "{kind}:source/{route_kind}/{route}"
+    effect = "routes:target"
+    switchover = True
     route_kind: str
     namespace: str
     route: str
@@ -95,26 +98,17 @@ class _Backend(Step):
     def ref(self, context: Context) -> Ref:
         return Ref("source", self.route_kind, self.namespace, self.route)
 
-    def _host(self, context: Context) -> Host:
-        return next(host for host in inventory_of(context).hosts_in(self.namespace) if (host.kind, host.ingress) == (self.route_kind, self.route))
-
-
-class TraefikRoute(_Backend):
-    """The switchover: makes the target's ingress the backend of a route of the source. From its first attempt, new writes may land on Talos."""
-
-    kind = "traefik-route"
-    effect = "routes:target"
-    switchover = True
-
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return _with_backend(self.route_kind, observed.object or {}, own(context, PROXY), self._host(context).public_port)
+        host = next(host for host in inventory_of(context).hosts_in(self.namespace) if (host.kind, host.ingress) == (self.route_kind, self.route))
+        return _with_backend(self.route_kind, observed.object or {}, own(context, PROXY), host.public_port)
 
 
-class TraefikCloseRoute(_Backend):
+class TraefikCloseRoute(TraefikRoute):
     """Answers users with 503 while a rollback moves the app back to the source. It changes the same fields as `TraefikRoute`."""
 
     kind = "traefik-close"
     effect = "routes:nobody"
+    switchover = False
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return _with_backend(self.route_kind, observed.object or {}, own(context, CLOSED), 80)

@@ -20,7 +20,7 @@ from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_
 from portkey_migrate.core.errors import Blocked, Conflict, SendRefused, Unreachable
 from portkey_migrate.core.model import App, Change, Database, Observation, Ref, value_at
 from portkey_migrate.core.ports import RunAttended, System
-from portkey_migrate.core.text import shell_line, visible
+from portkey_migrate.core.text import visible
 from portkey_migrate.data.databases.database_scripts import END_MARKS, Action, command
 from portkey_migrate.systems.local.credential_files import require_private
 
@@ -139,10 +139,6 @@ class Databases(System):
         if result.code:
             raise Unreachable(f"the database in {where['pod']} does not answer", why=_problem(result.stderr), answered=True)
         return [line.replace("\t", "|") for line in result.stdout.split("\n") if line.strip()]
-
-    def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
-        is_dump = change.sent_only and change.ref.kind == DUMP
-        return [["sh", "-c", f"{shell_line(self._script(change.sent_only, 'dump'))} > {change.ref.name}"]] if is_dump else []
 
     def _script(self, where: Mapping[str, Any], action: Action) -> Sequence[str]:
         return self._words(where, *command(where["engine"], action, *where.get("login", ())))

@@ -72,7 +72,7 @@ def test_copy_back_without_room_for_the_replaced_blocks_says_so_before_it_change
     before = describe(k3s)
     change(talos / "data" / "database", 0, os.urandom(8 * MIB))
     with Copy(talos, k3s, tmp_path) as back:
-        for kind in ("check", "early", "last"):
+        for kind in ("early", "last"):
             refused = back.result(kind, keep="back")
             assert (refused["reason"], 8 * MIB < refused["room"]["needed"] < 12 * MIB) == ("no-room-to-keep", True)
         assert describe(k3s) == before

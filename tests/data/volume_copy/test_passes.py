@@ -217,7 +217,6 @@ def test_volume_is_marked_from_the_first_change_to_the_end_of_the_last_pass(copy
         return (copy.target / WORK).exists()
 
     write(copy.source / "file", "x")
-    copy.send("check")
     assert (is_marked(), list(copy.target.iterdir())) == (False, [])
     copy.send("early")
     assert (is_marked(), "Do not start an app" in (copy.target / WORK / "README").read_text()) == (True, True)

@@ -20,7 +20,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | field | meaning |
 |---|---|
 | `id` | A pass with this id is made once. If it is asked for again, its result is printed again. A changed request cancels a running pass |
-| `pass` | `early`: the app may run. `last`: it ends when both volumes are proved equal and synced. `check`: it changes nothing, and checks the room |
+| `pass` | `early`: the app may run. `last`: it ends when both volumes are proved equal and synced |
 | `to` | `HOST:PORT` of the receiver |
 | `keep` | What is replaced or deleted is kept under this name (`kept.py`, `archive.py`), and `restore` can undo the copy while it is unfinished |
 | `discard` | Nothing is kept, and what this copy has kept so far is deleted |

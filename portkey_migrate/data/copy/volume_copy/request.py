@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from . import disk
 from .errors import Cancelled, CopyError
 
-EARLY, LAST, CHECK = "early", "last", "check"
+EARLY, LAST = "early", "last"
 PAUSE = 0.02  # seconds between two looks at the file
 
 
@@ -38,7 +38,7 @@ class Request(NamedTuple):
             fields = None
         if not isinstance(fields, dict):
             raise CopyError("The request is not a JSON object")
-        required = {"id": r"(?s).+", "pass": f"{EARLY}|{LAST}|{CHECK}", "to": r".+:\d{1,4}|.+:[0-6]\d{4}"}
+        required = {"id": r"(?s).+", "pass": f"{EARLY}|{LAST}", "to": r".+:\d{1,4}|.+:[0-6]\d{4}"}
         wrong = [name for name, form in required.items() if not isinstance(fields.get(name), str) or not re.fullmatch(form, fields[name])]
         options = {name: value for name, value in fields.items() if name not in required and value is not None}
         types = {**{name: type(value) for name, value in cls._field_defaults.items()}, "expect": str, "patience": int | float}
@@ -63,9 +63,6 @@ class RequestFile:
             except FileNotFoundError:
                 continue
         return b""
-
-    def is_empty(self) -> bool:
-        return not self._read()
 
     def next(self, seconds: float) -> bytes:
         """Waits for another request than the one before. Empty if none has come in time."""

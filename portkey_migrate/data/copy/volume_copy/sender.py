@@ -38,8 +38,6 @@ class Sender:
     def serve(self, requests: RequestFile, idle: float) -> None:
         """Ends if no request has come for `idle` seconds after a pass."""
         results = Results(self._state, "sender")
-        if requests.is_empty():
-            log.write(phase="idle")
         text = requests.next(math.inf)
         while text:
             try:

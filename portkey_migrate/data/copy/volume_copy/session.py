@@ -15,7 +15,7 @@ from .index import END, Index
 from .kept import Kept
 from .log import PassLog
 from .plan import Plan
-from .request import CHECK, LAST, Request
+from .request import LAST, Request
 from .room import Room
 from .tree import ROOT, Metadata
 
@@ -80,15 +80,14 @@ class Session:
             # Once files are kept, the downtime does not pay for a trial: a full volume ends the pass just as safely.
             trial = self._channel if self._kept is None or request.kind != LAST else None
             room.add_kept(self._kept, self._other_place, trial, with_margin=request.kind != LAST)
-        if request.kind != CHECK:
-            self._begin(is_ample=room.is_ample)
-            changes = Changes(index, self._kept, self.log)
-            plan.add_parents()
-            changes.before_contents()
-            Arrivals(self._channel, index, changes).receive(plan)
-            changes.after_contents()
-            if request.kind != LAST:
-                disk.sync_volume()  # so that the last pass does not wait for it
+        self._begin(is_ample=room.is_ample)
+        changes = Changes(index, self._kept, self.log)
+        plan.add_parents()
+        changes.before_contents()
+        Arrivals(self._channel, index, changes).receive(plan)
+        changes.after_contents()
+        if request.kind != LAST:
+            disk.sync_volume()  # so that the last pass does not wait for it
         self._channel.send(end=True)
         self._channel.send(room=room.figures(), warnings=self.log.warnings, example=example, losses=lost_acl(index))
 

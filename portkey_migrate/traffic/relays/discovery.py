@@ -21,7 +21,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OF_ONE_POD, Relay, RelayPort
 
 _POD_NAME, _POD_INDEX = OF_ONE_POD
-_POLICY, _WORKLOAD = "NetworkPolicy", "workload"
+_POLICY = "NetworkPolicy"
 
 
 def read_relays(workloads: Sequence[Workload], assignment: Assignment) -> tuple[Relay, ...]:
@@ -33,17 +33,11 @@ def read_relays(workloads: Sequence[Workload], assignment: Assignment) -> tuple[
 
 def twin_of(relay: Relay, app: str, assignment: Assignment) -> ObjectKey | None:
     """A workload of another app that has the same selector. Each `pm-to` would select the other's relay, so a connection could circle."""
-    selecting = _SELECTING.get(assignment) or _SELECTING.setdefault(assignment, _Selecting(assignment))
-    for manifest in selecting.of_kind(_WORKLOAD, relay.namespace):
-        key = ObjectKey.of(manifest)
-        selector, labels = pod_labels(key.kind, manifest), pod_template_labels(key.kind, manifest)
-        if (
-            selector
-            and selector.items() <= relay.labels.items()
-            and relay.selector.items() <= labels.items()
-            and {*assignment.places[key].apps} - {app}
-        ):
-            return key
+    for key in assignment.index.workloads_in.get(relay.namespace, ()):
+        if key.kind in ("Deployment", "StatefulSet", "DaemonSet") and {*assignment.places[key].apps} - {app}:
+            selector, labels = pod_labels(key.kind, assignment.objects[key]), pod_template_labels(key.kind, assignment.objects[key])
+            if selector and selector.items() <= relay.labels.items() and relay.selector.items() <= labels.items():
+                return key
     return None
 
 
@@ -57,8 +51,6 @@ class _Selecting:
             kind, manifest = _POLICY if is_other_policy(key.kind) else key.kind, assignment.objects[key]
             if kind in ("Service", "PodDisruptionBudget", _POLICY, "Node"):
                 self._by_place.setdefault((kind, key.namespace), []).append(manifest)
-            if key in assignment.index.workloads and key.kind in ("Deployment", "StatefulSet", "DaemonSet"):
-                self._by_place.setdefault((_WORKLOAD, key.namespace), []).append(manifest)
             if key.kind == _POLICY:
                 self._policy_keys |= pod_keys(manifest)
             elif kind == _POLICY:

@@ -19,7 +19,7 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec, stopped_fields
-from portkey_migrate.core.model import Member, Ref, Side, matches, value_at
+from portkey_migrate.core.model import Member, Ref, Side, Volume, matches, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -157,13 +157,8 @@ def _watchers(context: Context) -> dict[str, list[str]]:
 @check(scenario="stray-watcher", when="moving", reads=("ceph",), timeout=60.0, sources="facts/ceph#watchers")
 def volume_has_no_writer(context: Context) -> CheckResult:
     """No client has the app's image open for writing, except for Pods that this move has already started on the target."""
-    watchers = _watchers(context)
-    open_images = {image: clients for image, clients in watchers.items() if clients}
-    if open_images:
-        started = _addresses_of_started_pods(context)
-        open_images = {
-            image: rest for image, clients in open_images.items() if (rest := [one for one in clients if one.partition(":")[0] not in started[image]])
-        }
+    volumes, watchers = inventory_of(context).images, _watchers(context)
+    open_images = {volume.image: others for volume in volumes if (others := _other_clients(context, volume, watchers[volume.image]))}
     values: dict[str, Any] = {"value": sum(map(len, open_images.values())), "threshold": 0, "cluster": "ceph"}
     if not open_images:
         return ok(f"{', '.join(watchers)}: no watcher", **values)
@@ -171,20 +166,12 @@ def volume_has_no_writer(context: Context) -> CheckResult:
     return not_yet(details, waits_for="the image to be unmapped", **values)
 
 
-def _addresses_of_started_pods(context: Context) -> dict[str, set[str]]:
-    """For each image: the addresses of the nodes on which Pods of the target mount it."""
+def _other_clients(context: Context, volume: Volume, clients: Sequence[str]) -> list[str]:
+    """Those that are not on a node on which this move has started a Pod of the target with the volume."""
     has_started = not context.rolling_back and any(name.startswith(("scale-up:target/", "unsuspend:target/")) for name in context.changes)
-    pods = app_pods(context, "target") if has_started else []
-    return {
-        volume.image: {
-            address
-            for pod in pods
-            if volume.claim in claims_of(pod) and pod["metadata"]["namespace"] == volume.namespace
-            for node in nodes_of([pod])
-            for address in _addresses(context, "target", node)
-        }
-        for volume in inventory_of(context).images
-    }
+    pods = app_pods(context, "target") if clients and has_started else []
+    users = [pod for pod in pods if volume.claim in claims_of(pod) and pod["metadata"]["namespace"] == volume.namespace]
+    return [client for client in clients if client.partition(":")[0] not in _addresses(context, "target", users)]
 
 
 @check(
@@ -242,7 +229,7 @@ def _one_writer(context: Context, side: str) -> CheckResult:
             return not_yet(f"{image} has {len(clients)} watchers, expected 1", waits_for="the image to be opened once", **values)
         if not nodes:
             return not_yet(f"no ready Pod on the {side}", watch=Ref(side, "Pod", _namespace(pods), ""), waits_for="Pods to be ready", **values)
-        if clients[0].partition(":")[0] not in {address for node in nodes for address in _addresses(context, side, node)}:
+        if clients[0].partition(":")[0] not in _addresses(context, side, pods):
             where = ", ".join(nodes)
             return not_yet(
                 f"{image} is open on {clients[0]}, which is not an address of {where}", waits_for="the image to be opened by its own node", **values
@@ -258,9 +245,11 @@ def _unused_images(context: Context, side: str) -> set[str]:
     return {volume.image for volume in inventory_of(context).images if (volume.namespace, volume.claim) not in mounted}
 
 
-def _addresses(context: Context, side: str, node: str) -> set[str]:
-    found = next((item for item in context.list(side, "Node") if item["metadata"]["name"] == node), None)
-    return {str(address["address"]) for address in value_at(found, "status.addresses") or [] if address["type"] in ("InternalIP", "ExternalIP")}
+def _addresses(context: Context, side: str, pods: Sequence[Mapping[str, Any]]) -> set[str]:
+    """Those of the nodes on which these Pods run."""
+    nodes = (node for name in nodes_of(pods) for node in context.list(side, "Node") if node["metadata"]["name"] == name)
+    entries = (entry for node in nodes for entry in value_at(node, "status.addresses") or ())
+    return {str(entry["address"]) for entry in entries if entry["type"] in ("InternalIP", "ExternalIP")}
 
 
 # ---- shares ----

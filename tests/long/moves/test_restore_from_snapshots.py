@@ -214,6 +214,6 @@ def test_later_snapshots_on_zfs_refuse_the_restore_before_any_vm_stops(tmp_path,
         changes = operator.lab.ask("ledger", ours=True)
         result = operator.run_command(*RESTORE)
         assert (result.code, operator.lab.ask("ledger", ours=True)) == (3, changes), result
-        assert sorted(re.findall(r"qm delsnapshot (\d+) nightly", result.err)) == ["106", "107"]
+        assert sorted(re.findall(r"(?m)^ +qm delsnapshot (\d+) nightly$", result.err)) == ["106", "107"]
         operator.lab.ask("scenario", name="later-snapshots", app="lvmthin")
         assert operator.run_command(*RESTORE).code == 0

@@ -18,6 +18,7 @@ from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Interrupted, Locked, MigrateError, NeedsOperator, Refused, UnfinishedMove
 from portkey_migrate.core.items import Check, Question, Undo
 from portkey_migrate.core.model import AppInventory, Inventory, Plan
+from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.tasks import ADOPTED, MOVE_INGRESS_ADDRESS
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed, shell_line
@@ -149,9 +150,10 @@ def _refuse_later_snapshots(snapshots: SnapshotSet, context: Context) -> None:
     if deletions := [shell_line(["qm", "delsnapshot", vm, name]) for vm in snapshots.k3s.values() for name in proxmox.snapshots_in_the_way(vm, key)]:
         why = (
             "ZFS and volume chains return only to the newest snapshot of a disk. The same is assumed for a storage of an unknown type, or on which "
-            f"the token lacks Datastore.Audit. Delete each on the host of its VM: {'; '.join(deletions)}"
+            "the token lacks Datastore.Audit"
         )
-        raise Refused(f"later snapshots prevent the restore from {key}", why=why, hint=COMMAND)
+        result = block(f"later snapshots prevent the restore from {key}", ["delete each on the host of its VM:", *deletions])
+        raise Refused(result.message, why=why, hint=COMMAND, result=result)
 
 
 # ---- what is lost ----

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import has_prefix
+from portkey_migrate.apps.assignment.objects import has_prefix, labels_of
 from portkey_migrate.apps.assignment.pods import apps_of_pod, interrupted_apps
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.images import digests_of
@@ -15,7 +15,7 @@ from portkey_migrate.apps.nodes.placement import device_of, is_selected, place, 
 from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
-from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, name_of
+from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, is_of_longhorn, name_of
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
@@ -204,7 +204,7 @@ def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: No
     scenario="pod-without-controller", reads=("source", "target"),
     sources="facts/kubernetes#drains-and-disruption-budgets",
 )  # fmt: skip
-def drained_pods_come_back(context: Context) -> CheckResult:
+def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
     """Each Pod of the node has a controller, which creates it again on another node. One that must be restarted for that is in its window."""
     if context.node is None:
         return unknown("the node is not known here", cluster="both")
@@ -218,13 +218,17 @@ def drained_pods_come_back(context: Context) -> CheckResult:
         return block(
             f"no controller creates these Pods again: {', '.join(alone)}", f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}", **values
         )
-    restarted = [
+    blocked = [
         (side, pod)
         for side in sides
         for pod in pods_on(context, context.node.name, side)
         if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
-    if restarted:
+    if not context.key and (protected := [pod for _, pod in blocked if is_of_longhorn(pod)]):
+        deployments = " ".join(shell_word(f"deploy/{labels_of(pod).get('app')}") for pod in protected)
+        fix = f"kubectl -n {shell_word(protected[0]['metadata']['namespace'])} scale {deployments} --replicas=2"
+        return block(f"Longhorn lets these Pods go only if each has a second one: {listed([*map(name_of, protected)])}", fix, **values)
+    if restarted := [(side, pod) for side, pod in blocked if not is_of_longhorn(pod)]:
         names = ", ".join(sorted(name_of(pod) for _, pod in restarted))
         why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {names}"
         try:

@@ -31,6 +31,11 @@ def serves_volumes(pod: Mapping[str, Any]) -> bool:
     return controller_of(pod).get("kind") in _SERVE_VOLUMES and not is_finished(pod)
 
 
+def is_of_longhorn(pod: Mapping[str, Any]) -> bool:
+    """No drain deletes such a Pod against its budget (facts/longhorn#attacher-and-provisioner)."""
+    return serves_volumes(pod) or value_at(pod, "spec.serviceAccountName") == "longhorn-service-account"
+
+
 def _returns(pod: Mapping[str, Any]) -> bool:
     """Whether the scheduler would place the Pod on the cordoned node again, because it tolerates every taint. It moves when the machine is off."""
     tolerations = value_at(pod, "spec.tolerations") or ()

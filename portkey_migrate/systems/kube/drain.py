@@ -3,7 +3,7 @@
 As with `kubectl drain`, Pods of DaemonSets, static Pods and finished ones stay. An eviction respects PodDisruptionBudgets, a DELETE does not
 (facts/kubernetes#drains-and-disruption-budgets). So a Pod is only deleted if its budget can never be met, and by a step of its own.
 The last ready Pod of a workload moves only when an evicted one is ready again: neither relays nor Talos' CoreDNS have a budget.
-The Pods that serve Longhorn's volumes are never deleted. They are evicted last, once Longhorn has removed their budgets.
+Longhorn's Pods are never deleted. Those that serve its volumes are evicted last, once Longhorn has removed their budgets.
 """
 
 from __future__ import annotations
@@ -13,7 +13,15 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
-from portkey_migrate.core.cluster.drained_pods import budgets_of, has_to_move, is_blocked, name_of, serves_volumes, waits_for_replacement
+from portkey_migrate.core.cluster.drained_pods import (
+    budgets_of,
+    has_to_move,
+    is_blocked,
+    is_of_longhorn,
+    name_of,
+    serves_volumes,
+    waits_for_replacement,
+)
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Observation
 
@@ -32,7 +40,7 @@ def read(kube: Reader, node: str, now: datetime) -> Observation:
     staying = {name_of(one): one for one in pods if "deletionTimestamp" not in one["metadata"]}
     are_apps_left = not all(map(serves_volumes, pods))  # one that is ending still writes
     protected = sorted(name for name, pod in staying.items() if serves_volumes(pod) and (are_apps_left or budgets_of(pod, budgets)))
-    blocked = sorted(name for name, pod in staying.items() if name not in protected and is_blocked(budgets_of(pod, budgets)))
+    blocked = sorted(name for name, pod in staying.items() if not is_of_longhorn(pod) and is_blocked(budgets_of(pod, budgets)))
     ending = sorted(name_of(one) for one in pods if name_of(one) not in staying)
     uids = {name: one["metadata"]["uid"] for name, one in staying.items()}
     everywhere = kube.list("Pod")[0] if staying else ()

@@ -80,3 +80,10 @@ def test_drain_waits_for_longhorn_and_then_evicts_its_pod(home, field, evicts):
     context.get = lambda _: Observation({"pods": [], "blocked": [], "ending": [], field: ["longhorn-system/engines"]})
     result = step.verify(Change(step.ref(context), {}, {"pods": []}), context)
     assert (result.verdict, result.values.get(SEND_AGAIN, False)) == ("not-yet", evicts)
+
+
+def test_only_attacher_blocks_until_the_drain_has_begun(home):
+    home.source.put(pod("csi-attacher", serviceAccountName="longhorn-service-account"), budget("csi-attacher"))
+    before, begun = (run(replace(home.context(), key=key), "drained-pods-come-back") for key in ("", "pm-1a2b-7"))
+    assert (before.verdict, begun.verdict) == ("block", "ok")
+    assert before.fix == "kubectl -n csi-attacher scale deploy/csi-attacher --replicas=2"

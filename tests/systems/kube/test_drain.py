@@ -125,6 +125,14 @@ def test_pod_that_longhorn_protects_is_neither_deleted_nor_evicted(api, change):
     assert {request.method for request in api.requests} == {"GET"}
 
 
+def test_only_attacher_of_longhorn_is_left_to_its_budget(api):
+    attacher = pod("csi-attacher")
+    attacher["spec"]["serviceAccountName"] = "longhorn-service-account"
+    serve(api, [attacher], budget("csi-attacher", allowed=0, healthy=1, expected=1))
+    seen = api.kube().read(DRAIN).object
+    assert (seen["blocked"], seen["pods"]) == ([], ["web/csi-attacher"])
+
+
 def test_pod_that_longhorn_has_released_is_evicted(api):
     serve(api, [pod("engines", "InstanceManager")])
     assert api.kube().read(DRAIN).object["pods"] == ["web/engines"]

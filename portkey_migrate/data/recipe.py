@@ -158,7 +158,7 @@ def end_copies(inventory: AppInventory, *names: str, sender: Side = "source") ->
 
 # ---- data disks ----
 
-_CARRY = "Connect {0} (UUID {0.uuid}) to {1}, unless it is there. Is it connected, and does {1} run?"
+_CARRY = "Move {0} (UUID {0.uuid}) to {1}, unless it is there. Is it connected only there, and does {1} run?"
 
 
 def check_disks(inventory: AppInventory) -> list[Item]:
@@ -171,14 +171,15 @@ def has_disks(inventory: AppInventory) -> tuple[str, ...]:
 
 
 def bring_disks(inventory: AppInventory, side: Side) -> list[Item]:
-    """Mounts the disks on a side. K3s is asked again after the answer: a machine that has restarted with a disk has mounted it."""
+    """Mounts the disks on a side. A machine of K3s mounts a disk at each start, so it must not have it any more."""
     carried = [disk for disk in inventory.disks if disk.target_node != disk.node]
     if side == "source":
         questions = (Question(_CARRY.format(disk, disk.node), follows=UnmountOnK3s(disk).name) for disk in carried)
         return [*map(UnmountOnTalos, carried), *questions, *map(MountOnK3s, inventory.disks)]
     have_left = [Check("data-disks-have-left-k3s")] if carried else []
+    are_gone = [Check("data-disks-are-disconnected")] if carried else []
     questions = (Question(_CARRY.format(disk, disk.target_node)) for disk in carried)
-    return [*map(UnmountOnK3s, carried), *have_left, *questions, *have_left, *map(MountOnTalos, inventory.disks), *map(Check, has_disks(inventory))]
+    return [*map(UnmountOnK3s, carried), *have_left, *questions, *are_gone, *map(MountOnTalos, inventory.disks), *map(Check, has_disks(inventory))]
 
 
 # ---- exports ----

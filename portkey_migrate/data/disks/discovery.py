@@ -8,10 +8,12 @@ from itertools import dropwhile
 from pathlib import PurePosixPath
 
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.objects import CONTROLLERS
 from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.nodes.k3s_servers import address_of
-from portkey_migrate.apps.nodes.machine_data import MachineData
-from portkey_migrate.apps.storage.nfs import overlap
+from portkey_migrate.apps.nodes.machine_data import NFS, MachineData
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.storage.nfs import overlap, share_of
 from portkey_migrate.apps.storage.ways import local_path
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
@@ -29,8 +31,6 @@ from portkey_migrate.systems.talos.existing_volumes import FILE_SYSTEMS
 
 _MINUTES_TO_CARRY = 15
 _COPY_IT = "give it the way `copy` in phases/apps.yaml"
-#: Labels and annotations of a PersistentVolume that would get the path and the node of K3s again on Talos. Flux leaves such a volume out.
-_DEPLOYED = {"meta.helm.sh/release-name", "argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance"}
 
 
 def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, context: Context) -> list[Volume]:
@@ -44,11 +44,13 @@ def with_disks(app: App, volumes: Sequence[Volume], assignment: Assignment, cont
 
 
 def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Context) -> Volume:
-    bound, on_machines = assignment.objects.get(ObjectKey("PersistentVolume", "", volume.volume)) or {}, MachineData(assignment.index).on_machines()
+    key, deployers = ObjectKey("PersistentVolume", "", volume.volume), assignment.deployers
+    bound, on_machines = assignment.objects.get(key) or {}, MachineData(assignment.index).on_machines()
     nodes = {volume.node} if volume.folder else {machine for data in on_machines if data.volume == volume.volume for machine in data.machines}
     if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
         refuse(app, f"claim {volume.namespace}/{volume.claim} is no folder of one machine, so its way cannot be {DISK}", _COPY_IT)
-    if _DEPLOYED & {key for part in ("labels", "annotations") for key in value_at(bound, f"metadata.{part}") or ()}:
+    # A Kustomization on Talos leaves such a volume out.
+    if bound and (deployers.release_of(key) or any(deployer.kind == "Application" for deployer in deployers.of(key))):
         fix = "take it out of the chart or the Application without deleting it, and remove their labels and annotations from it"
         refuse(app, f"Helm or Argo CD would give PersistentVolume {volume.volume} the path of K3s again on Talos", fix)
     (node,) = nodes
@@ -105,11 +107,16 @@ def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str]]:
 
 def _other_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment: Assignment) -> Iterator[str]:
     """Also the app's own volumes that are copied: a rollback begins to copy them back while the disk is still away."""
+    claims = {f"{volume.namespace}/{volume.claim}" for volume in volumes if volume.disk == disk}
+    # `nothing-else-mounts-the-volume` judges single Pods, which can be those of a backup.
+    others = (key for key in assignment.index.workloads if key.kind in CONTROLLERS and key not in assignment.apps[app.name].workloads)
+    mounted = ((key, claim) for key in others for pods in assignment.pods_of(key) for claim in claims_of({"spec": pods.spec}))
+    yield from (f"{key.kind} {key.namespace}/{key.name}" for key, claim in mounted if f"{key.namespace}/{claim}" in claims)
     workloads = [f"{key.kind} {key.namespace}/{key.name}" for key in assignment.apps[app.name].workloads]
-    own = {(volume.folder, workload) for volume in volumes if volume.disk for workload in workloads}
-    own |= {(f"{volume.namespace}/{volume.claim}", "") for volume in volumes if volume.disk}
+    own = {(volume.folder, workload) for volume in volumes if volume.disk for workload in workloads} | {(claim, "") for claim in claims}
     for data in MachineData(assignment.index).on_machines():
         bound = assignment.objects.get(ObjectKey("PersistentVolume", "", data.volume)) or {}
-        folder = data.name if data.user else "" if value_at(bound, MADE_BY_FIELD) else local_path(bound)
+        exported = (data.name if data.key == NFS else share_of(bound)).rpartition(":")[2]
+        folder = data.name if data.user else "" if value_at(bound, MADE_BY_FIELD) else local_path(bound) or exported
         if folder and disk.node in data.machines and overlap(f":{folder}", f":{disk.mount}") and (data.name, data.user) not in own:
             yield data.what

@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data.disks.discovery import read_location
@@ -23,6 +24,7 @@ from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
 
 _TOP_ON_TALOS = "0:0 755"
 _CASE = "test_data_disks.py::test_app_moves_with_its_disk_and_starts_with_no_other"
+_SHARED_DISK = "../data/disks/test_other_users.py::test_talos_mounts_no_disk_that_k3s_would_mount_at_its_next_start"
 _SOURCES = "facts/talos#a-disk-with-data"
 
 
@@ -117,6 +119,8 @@ class UnmountOnTalos(MountOnTalos):
 def data_disks_can_move(context: Context) -> CheckResult:
     """Each data disk is as it was recorded. Talos answers on the machine to which it is carried, and the app can run there."""
     assert context.app is not None  # noqa: S101 (only the recipes of apps have this check)
+    if (version := context.plan.target.facts.get("talos")) and minor(version) < (1, 12):
+        return block(f"a data disk needs Talos 1.12 or later, and the plan has {version}", "use a newer Talos, or the way `copy`")
     disks, again = inventory_of(context).disks, f"migrate rollback app {context.app.name} --to planned"
     for disk in disks:
         place = read_location(context.app, disk.machine, disk.mount, context)
@@ -150,6 +154,15 @@ def data_disks_have_left_k3s(context: Context) -> CheckResult:
         if user := (context.get(_on_k3s(disk)).object or {}).get("user"):
             return not_yet(f"{disk} is still mounted for process {user}", _on_k3s(disk), "the disk")
     return ok("each disk is unmounted")
+
+
+@check(real_case=_SHARED_DISK, reads=("hosts",), sources=_SOURCES)
+def data_disks_are_disconnected(context: Context) -> CheckResult:
+    """The machines of K3s no longer have the data disks of the app. Two VMs can share a disk, and two mounts would destroy its file system."""
+    for disk in inventory_of(context).disks:
+        if device := (context.get(_on_k3s(disk)).object or {}).get("device"):
+            return not_yet(f"{disk} is still connected there as {device}, so a restart could mount it beside Talos", _on_k3s(disk), "the disk")
+    return ok("each disk is disconnected from K3s")
 
 
 @check(real_case=_CASE, reads=("hosts", "talos"), sources=_SOURCES)

@@ -48,7 +48,7 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     if result.passes:
         return _with_replicas(result, elsewhere, node.name) if not context.key else result
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
-    expected, _ = _expected(context, (name for name, app in plan.apps.items() if app.copies and name not in moved))
+    expected, _ = _expected(context, (name for name, app in plan.apps.items() if (app.copies or app.keeps_disks) and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
     result = result.changed(fix=f"the apps with this data have to be {state} first: migrate status") if later.passes else later
     if all(elsewhere.values()):

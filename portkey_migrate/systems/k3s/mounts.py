@@ -47,7 +47,7 @@ def read(ref: Ref) -> str:
     """A container can keep a file system mounted after the machine has unmounted it, so the mounts of all processes are searched."""
     uuid, mount = _words(ref)
     return f"""if {_is_mounted(ref)}; then stat -c 'top=%u:%g %a' {mount}; echo "link=$(readlink {mount}/{LINK_TO_TOP})"; fi
-if device=$(findfs UUID={uuid}); then number=$(lsblk -dnr -o MAJ:MIN "$device") || exit
+if device=$(findfs UUID={uuid}); then echo "device=$device"; number=$(lsblk -dnr -o MAJ:MIN "$device") || exit
 for id in $(grep -ls "^[0-9]* [0-9]* $number " /proc/[0-9]*/mountinfo | cut -d / -f 3 | head -n 1); do echo "user=$id ($(cat /proc/$id/comm))"; done
 fi"""
 
@@ -55,7 +55,7 @@ fi"""
 def parse(output: str) -> dict[str, Any]:
     """The output of `read`."""
     found = dict(line.partition("=")[::2] for line in output.splitlines())
-    return {"mounted": "top" in found, "top": found.get("top"), "linked": found.get("link") == "..", "user": found.get("user")}
+    return {"mounted": "top" in found, "linked": found.get("link") == "..", **{key: found.get(key) for key in ("top", "user", "device")}}
 
 
 def command(change: Change) -> str:

@@ -8,7 +8,7 @@ from itertools import dropwhile
 from pathlib import PurePosixPath
 
 from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import CONTROLLERS
+from portkey_migrate.apps.assignment.objects import CONTROLLERS, annotations_of, labels_of
 from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.apps.nodes.machine_data import NFS, MachineData
@@ -49,8 +49,9 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
     nodes = {volume.node} if volume.folder else {machine for data in on_machines if data.volume == volume.volume for machine in data.machines}
     if not (folder := volume.folder or local_path(bound)) or len(nodes) != 1:
         refuse(app, f"claim {volume.namespace}/{volume.claim} is no folder of one machine, so its way cannot be {DISK}", _COPY_IT)
+    is_tracked = bound and ("argocd.argoproj.io/tracking-id" in annotations_of(bound) or "argocd.argoproj.io/instance" in labels_of(bound))
     # A Kustomization on Talos leaves such a volume out.
-    if bound and (deployers.release_of(key) or any(deployer.kind == "Application" for deployer in deployers.of(key))):
+    if bound and (is_tracked or deployers.release_of(key) or any(deployer.kind == "Application" for deployer in deployers.of(key))):
         fix = "take it out of the chart or the Application without deleting it, and remove their labels and annotations from it"
         refuse(app, f"Helm or Argo CD would give PersistentVolume {volume.volume} the path of K3s again on Talos", fix)
     (node,) = nodes
@@ -87,7 +88,6 @@ def read_location(app: App, machine: str, folder: str, context: Context) -> Loca
 
 
 def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str]]:
-    options = set(place.options.split(","))
     if is_needed_by_system(place.mount):
         yield f"it is on {place.mount}, which the system needs", f"mount its disk, or {_COPY_IT}"
     if place.file_system not in FILE_SYSTEMS or not place.uuid:
@@ -98,7 +98,7 @@ def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str]]:
         yield f"the disk also has {place.other_mounts}", f"unmount that and remove it from /etc/fstab, or {_COPY_IT}"
     if place.clones:
         yield f"{place.clones} has the same UUID, and Talos could mount either", "disconnect the other disk, or give it a new UUID"
-    if app.strategy == ROLLING and (options.isdisjoint(("nofail", "noauto")) or "x-systemd.automount" in options):
+    if app.strategy == ROLLING and ({"nofail", "noauto"}.isdisjoint(place.options.split(",")) or "x-systemd.automount" in place.options):
         fix = f"in /etc/fstab, give {place.mount} the option nofail, and not x-systemd.automount"
         yield f"the machine has to start without it, and /etc/fstab has {place.options or 'no entry'} for it", fix
     if app.strategy == ROLLING and app.outage < _MINUTES_TO_CARRY * 60:

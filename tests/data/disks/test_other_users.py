@@ -47,6 +47,12 @@ def test_volume_that_only_its_application_lists_is_refused():
         player([*RADIO, application], volumes=WITH_MUSIC)
 
 
+def test_volume_of_an_application_in_another_cluster_is_refused():
+    tracked = manifest("PersistentVolume//player-music", RADIO[-1]["spec"], annotations={"argocd.argoproj.io/tracking-id": "disks:/PersistentVolume"})
+    with pytest.raises(Blocked, match="the path of K3s again"):
+        player([*RADIO[:-1], tracked], volumes=WITH_MUSIC)
+
+
 def test_nobody_is_advised_to_give_up_a_disk_that_has_not_moved_yet():
     context = player([FETCHER], method="handover", strategy=ALL_AT_ONCE, select=(Selector("fetcher"),))
     context.plan = replace(context.plan, leave_behind={"claims": ["player/library"]})

@@ -8,7 +8,6 @@ from datetime import tzinfo
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
 from portkey_migrate.core.errors import UntrustedJournal
@@ -74,7 +73,6 @@ class Contents(NamedTuple):
         pins = self.journal.pins if self.journal is not None else {}
         moves = self.journal.open if self.journal is not None else ()
         return {
-            "apiVersion": API_VERSION,
             "kind": "JournalContents",
             "untrusted": self.untrusted,
             "plan": str(self.journal.plan.get("name", "")) if self.journal is not None else "",

@@ -6,7 +6,6 @@ import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Verbatim
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Arrow, Lifecycle
 from portkey_migrate.moves.state_machines.triggers import JUMPS
@@ -31,7 +30,6 @@ class Diagram(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Graph",
             "machines": [{"title": one.title, "state": one.current, "states": list(one.states), "mermaid": one.mermaid} for one in self.diagrams],
         }

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 from portkey_migrate.core.text import count
@@ -29,7 +28,6 @@ class Doctor(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Doctor",
             "world": self.world,
             "problems": self.problems,

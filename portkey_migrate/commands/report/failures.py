@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import fixes, formats, words
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import app_facts, serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, effect
 from portkey_migrate.core.errors import SAFE_UNCHANGED, MigrateError
+from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.to_undo import leftovers
 

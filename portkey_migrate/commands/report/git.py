@@ -6,7 +6,6 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 from portkey_migrate.core.text import count, listed, shell_word
 
@@ -27,7 +26,7 @@ class GitPage(NamedTuple):
         return list(self.files)
 
     def document(self) -> dict[str, Any]:
-        return {"apiVersion": API_VERSION, "kind": "GitFolder", **self._asdict()}
+        return {"kind": "GitFolder", **self._asdict()}
 
     def blocks(self, *, wide: bool) -> list[Block]:
         directory = os.path.relpath(self.directory)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE
 from portkey_migrate.core import soaks
@@ -24,7 +23,7 @@ class InitPage(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         values = self.result._asdict()
-        return {"apiVersion": API_VERSION, "kind": "Init", "durationSeconds": values.pop("seconds"), **values}
+        return {"kind": "Init", "durationSeconds": values.pop("seconds"), **values}
 
     def blocks(self, *, wide: bool) -> list[Block]:
         result = self.result

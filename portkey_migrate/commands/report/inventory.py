@@ -6,7 +6,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Table
 from portkey_migrate.core.model.kind_names import kind_name
 from portkey_migrate.core.text import count
@@ -32,7 +31,7 @@ class InventoryPage(NamedTuple):
         return [f"app/{app['name']}" for app in self.content["apps"]]
 
     def document(self) -> dict[str, Any]:
-        return {"apiVersion": API_VERSION, "kind": "Inventory", **self.content}
+        return {"kind": "Inventory", **self.content}
 
     def blocks(self, *, wide: bool) -> list[Block]:
         rows = self._rows(wide=wide)

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from datetime import tzinfo
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 
@@ -24,7 +23,6 @@ class Pins(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Pins",
             "world": self.world,
             "untrusted": self.untrusted,

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
 from portkey_migrate.core import soaks
@@ -73,7 +72,6 @@ class PlanOverview(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Itinerary",
             "plan": self.plan,
             "durationSeconds": self.seconds_left,
@@ -151,7 +149,6 @@ class PlanPreview(NamedTuple):
     def document(self) -> dict[str, Any]:
         view = self.view
         return {
-            "apiVersion": API_VERSION,
             "kind": "MigrationPlan",
             "subject": view.subject,
             "method": view.method,

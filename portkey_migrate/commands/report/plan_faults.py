@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.core.text import count, listed
 
@@ -24,7 +23,6 @@ class Faults(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Lint",
             "plan": self.plan,
             "subjects": self.subjects,

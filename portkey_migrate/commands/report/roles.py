@@ -6,7 +6,6 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.model import CLUSTERS
@@ -68,7 +67,6 @@ class Roles(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Roles",
             "clusterRoles": {side: dict(role) for side, role in self.roles.items()},
             "optional": list(self.optional),

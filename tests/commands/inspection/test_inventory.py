@@ -39,7 +39,7 @@ def test_screen_has_a_section_for_each_app_and_each_other_place():
 
 
 def test_document_has_the_keys_on_which_scripts_rely_and_no_content_of_an_object():
-    document = page().document()
+    document = json.loads(render(page(), "json", Terminal()))
     assert (document["apiVersion"], document["kind"]) == ("portkey.dev/v1", "Inventory")
     assert [(app["name"], [blocker["check"] for blocker in app["blockedBy"]]) for app in document["apps"]] == [
         ("films", []),

@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.commands.report import API_VERSION as REPORTED
 from portkey_migrate.commands.report import failures, rehearsal
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
@@ -230,11 +229,6 @@ def test_rehearsal_screen_begins_with_the_verdict() -> None:
     """The JSON document is passed on unchanged."""
     check_golden("rehearsal-100.txt", formats.render(Rehearsal(REHEARSAL), "table", Terminal(100)))
     assert json.loads(formats.render(Rehearsal(REHEARSAL), "json", Terminal())) == REHEARSAL
-
-
-def test_reports_have_the_api_version_of_the_model() -> None:
-    """Reports contain a copy of it because importing the model is slow."""
-    assert API_VERSION == REPORTED
 
 
 @pytest.mark.parametrize(

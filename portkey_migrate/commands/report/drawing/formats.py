@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.core.model import aliases
+from portkey_migrate.core.model import API_VERSION, aliases
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.report.drawing.pages import Page
@@ -20,18 +20,24 @@ def _table(page: Page, terminal: Terminal, *, wide: bool = False) -> str:
     return layout.text(page.blocks(wide=wide), terminal)
 
 
+def _document(page: Page) -> Any:
+    """A document that has a kind begins with its version. A manifest for Kubernetes brings its own."""
+    document = aliases.with_earlier_keys(page.document())
+    return {"apiVersion": API_VERSION, **document} if "kind" in document else document
+
+
 def _json(page: Page, terminal: Terminal) -> str:
     """One document with `apiVersion` and `kind`, times in UTC. Only ASCII, so a terminal can show it and no value is changed."""
     import json
 
-    return json.dumps(aliases.with_earlier_keys(page.document()), indent=2)
+    return json.dumps(_document(page), indent=2)
 
 
 def _yaml(page: Page, terminal: Terminal) -> str:
     """The same document as in JSON, in YAML's block style."""
     from portkey_migrate.core import yaml_writer
 
-    return yaml_writer.document(aliases.with_earlier_keys(page.document()))
+    return yaml_writer.document(_document(page))
 
 
 def _markdown(page: Page, terminal: Terminal) -> str:

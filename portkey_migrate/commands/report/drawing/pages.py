@@ -64,7 +64,7 @@ class Page(Protocol):
     """One screen."""
 
     def document(self) -> dict[str, Any]:
-        """The same content as data, with `apiVersion` and `kind`. Times are in UTC."""
+        """The same content as data, with its `kind`. The format adds `apiVersion`. Times are in UTC."""
         ...
 
     def names(self) -> list[str]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION, failures
+from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.fixes import with_deletions
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.core.text import listed
@@ -31,7 +31,6 @@ class OutcomePage(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Outcome",
             "verb": self.verb,
             "subject": self.subject,

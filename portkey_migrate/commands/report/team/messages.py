@@ -10,7 +10,6 @@ from collections.abc import Collection, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report import API_VERSION
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.commands.report.team.user_notices import ComingMove, clock, next_minute
@@ -120,7 +119,6 @@ class Announcement(NamedTuple):
 
     def document(self) -> dict[str, Any]:
         return {
-            "apiVersion": API_VERSION,
             "kind": "Announcement",
             "opens": words.utc(self.opens),
             "closes": words.utc(self.closes),

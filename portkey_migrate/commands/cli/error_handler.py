@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,28 +16,20 @@ if TYPE_CHECKING:
 INTERRUPTED = 130
 
 
-@dataclass
-class ExitStatus:
-    """The exit status, once it is known."""
-
-    value: int | None = None
-
-
-@contextmanager
-def report_errors(arguments: Sequence[str]) -> Iterator[ExitStatus]:
-    """Shows the exception of a command once and sets the exit status."""
-    exit_status = ExitStatus()
+def report_errors(command: Callable[[], int], arguments: Sequence[str]) -> int:
+    """Runs a command, shows its exception once, and returns the exit status."""
+    status = 0
     try:
-        yield exit_status
+        status = command()
         sys.stdout.flush()
     except KeyboardInterrupt:
         write_to_stderr("\nStopped. Run the same command to continue.\n")
-        exit_status.value = INTERRUPTED
+        return INTERRUPTED
     except BrokenPipeError:  # `migrate history | head`
         discard(sys.stdout)
-        exit_status.value = exit_status.value or 0
     except Exception as error:  # noqa: BLE001 - every unexpected exception becomes PKM-0001
-        exit_status.value = show(to_migrate_error(error), arguments)
+        return show(to_migrate_error(error), arguments)
+    return status
 
 
 def to_migrate_error(error: Exception) -> MigrateError:

@@ -11,8 +11,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     arguments = list(sys.argv[1:] if argv is None else argv)
     from portkey_migrate.commands.cli import error_handler
 
-    with error_handler.report_errors(arguments) as exit_status:
+    def run() -> int:
         from portkey_migrate.commands.cli import root  # imported here, so that Ctrl-C during the import prints no traceback
 
-        exit_status.value = root.run(arguments)
-    return exit_status.value or 0
+        return root.run(arguments)
+
+    return error_handler.report_errors(run, arguments)

@@ -116,8 +116,6 @@ def run(argv: Sequence[str]) -> int:
     """Runs a command line and returns its exit status. Errors of click become `Usage`."""
     try:
         status = root.main(args=list(argv), prog_name=_program(), standalone_mode=False)
-    except click.exceptions.Exit as exit_:
-        return exit_.exit_code
     except click.Abort:
         raise KeyboardInterrupt from None
     except click.exceptions.NoArgsIsHelpError as error:

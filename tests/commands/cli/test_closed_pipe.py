@@ -15,12 +15,12 @@ import signal, sys
 from portkey_migrate.commands.cli import error_handler, signals, progress_output
 
 stopped = []
-with error_handler.report_errors([]) as status:
+def command():
     with signals.finish_current_step(lambda: stopped.append(True)):
         {during_the_move}
     print("app/a was rolled back")
-    status.value = 130 if stopped else 6
-sys.exit(status.value)
+    return 130 if stopped else 6
+sys.exit(error_handler.report_errors(command, []))
 """
 
 

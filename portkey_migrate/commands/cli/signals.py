@@ -10,7 +10,7 @@ import os
 import signal
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -20,15 +20,22 @@ from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
 from portkey_migrate.core.errors import Interrupted, MigrateError
 from portkey_migrate.journal import state_files
 
+
+@contextmanager
+def _handling(numbers: Iterable[int], handler: Callable[[int, FrameType | None], None]) -> Iterator[None]:
+    """Only the main thread may set a handler, so in other threads this changes nothing."""
+    is_main = threading.current_thread() is threading.main_thread()
+    with ExitStack() as earlier_handlers:
+        for number in numbers if is_main else ():
+            earlier_handlers.callback(signal.signal, number, signal.signal(number, handler))
+        yield
+
+
 # ---- Ctrl-C ----
 
 
-@contextmanager
-def finish_current_step(stop: Callable[[], None]) -> Iterator[None]:
+def finish_current_step(stop: Callable[[], None]) -> AbstractContextManager[None]:
     """In this context the first SIGINT calls `stop`; the next one raises KeyboardInterrupt."""
-    if threading.current_thread() is not threading.main_thread():
-        yield  # only the main thread may set a signal handler
-        return
     pressed: list[int] = []
 
     def on_signal(number: int, _: FrameType | None) -> None:
@@ -39,11 +46,7 @@ def finish_current_step(stop: Callable[[], None]) -> Iterator[None]:
         write_to_stderr("\nStopping after the current step. Press Ctrl-C again to stop immediately.\nYou can continue later in both cases.\n")
         stop()
 
-    before = signal.signal(signal.SIGINT, on_signal)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGINT, before)
+    return _handling([signal.SIGINT], on_signal)
 
 
 @contextmanager
@@ -52,16 +55,11 @@ def interruptible_question() -> Iterator[None]:
 
     Python would otherwise continue to read the answer.
     """
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        yield
+        with _handling([signal.SIGINT], signal.default_int_handler):
+            yield
     except KeyboardInterrupt:
         raise Interrupted("interrupted at a question", safe="Every completed step is recorded.") from None
-    finally:
-        signal.signal(signal.SIGINT, before)
 
 
 # ---- SIGHUP and SIGTERM ----
@@ -94,16 +92,10 @@ class LostTerminal:
     def ends_downtime(self, down: Iterable[str], stop: Callable[[], None]) -> Iterator[None]:
         """`down`: the apps that are down already. `stop` ends the command before its next step."""
         self._down, self._stop = {*self._down, *down}, stop
-        is_main = threading.current_thread() is threading.main_thread()  # only it may set a handler
         # `nohup` ignores SIGHUP, and then the whole command is meant to go on.
-        handled = [number for number in (signal.SIGHUP, signal.SIGTERM) if is_main and signal.getsignal(number) == signal.SIG_DFL]
-        for number in handled:
-            signal.signal(number, self._on_signal)
-        try:
+        handled = [number for number in (signal.SIGHUP, signal.SIGTERM) if signal.getsignal(number) == signal.SIG_DFL]
+        with _handling(handled, self._on_signal):
             yield
-        finally:
-            for number in handled:
-                signal.signal(number, signal.SIG_DFL)
 
     def _on_signal(self, number: int, _: FrameType | None) -> None:
         """A shell and the kernel can each send SIGHUP, so only a second SIGTERM insists."""

@@ -54,5 +54,5 @@ class LiveLines:
         write_to_stderr(f"{earlier.position_cursor()}{drawn}")
 
     def keep(self) -> None:
-        """Leaves the lines on the screen. The next ones begin at the cursor."""
+        """Leaves the lines on the screen, because replacing them would erase the message of a signal handler. The next ones begin at the cursor."""
         self._live, self._lines = LiveRender(""), ()

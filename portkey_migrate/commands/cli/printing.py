@@ -16,7 +16,8 @@ from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import QuestionPage
 
 _INDENT = 6
-_LIVE = LiveLines()
+#: What is running now. It may be shown only if `updates_lines()` is true, and all other output clears it.
+LIVE = LiveLines()
 
 
 def updates_lines() -> bool:
@@ -24,19 +25,9 @@ def updates_lines() -> bool:
     return sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
 
 
-def live(lines: Sequence[str]) -> None:
-    """Shows what is running now, in place of the previous such lines. Only if `updates_lines()` is true."""
-    _LIVE.show(lines)
-
-
-def keep_live_lines() -> None:
-    """Before a signal handler writes below them: replacing them would erase its message."""
-    _LIVE.keep()
-
-
 def result(page: Page, fmt: str = "table") -> None:
     """Prints the result of a command on stdout."""
-    _LIVE.clear()
+    LIVE.clear()
     write_to_stdout(formats.render(page, fmt, terminal_of(sys.stdout)))
 
 
@@ -60,7 +51,7 @@ def screen(page: Page, fmt: str) -> None:
 
 def document(text: str) -> None:
     """Prints a file that another program opens, such as HTML, on stdout. A terminal would execute control characters in it, so it must have none."""
-    _LIVE.clear()
+    LIVE.clear()
     sys.stdout.buffer.write(text.encode())
     sys.stdout.flush()
 
@@ -76,20 +67,20 @@ def qr_code(draw: Callable[[bool], Sequence[str]]) -> None:
 
 def notice(page: Page) -> None:
     """Prints a message that is not the result, on stderr."""
-    _LIVE.clear()
+    LIVE.clear()
     write_to_stderr(formats.render(page, "table", terminal_of(sys.stderr)))
 
 
 def question(text: str) -> None:
     """Prints a question on stderr. The cursor stays on its line."""
-    _LIVE.clear()
+    LIVE.clear()
     terminal = terminal_of(sys.stderr)
     write_to_stderr(formats.render(QuestionPage(text, terminal.width), "table", terminal).rstrip("\n") + " ")
 
 
 def progress(lines: Iterable[str]) -> None:
     """Prints lines of progress on stderr. They are folded here, because a terminal would continue a long line at the margin."""
-    _LIVE.clear()
+    LIVE.clear()
     terminal = terminal_of(sys.stderr)
     width = terminal.width if sys.stderr.isatty() else 0
     write_to_stderr("".join(terminal.print(part.rstrip()) + "\n" for line in lines for part in fold(line, width, _INDENT)))
@@ -97,7 +88,7 @@ def progress(lines: Iterable[str]) -> None:
 
 def log_line(line: str) -> None:
     """Prints a line of the log on stderr. It is not folded, so that `grep` finds all of it."""
-    _LIVE.clear()
+    LIVE.clear()
     write_to_stderr(terminal_of(sys.stderr).print(shown(line)) + "\n")
 
 
@@ -105,5 +96,5 @@ def event(data: Mapping[str, Any]) -> None:
     """Prints one event as a line of JSON, in ASCII."""
     import json
 
-    _LIVE.clear()
+    LIVE.clear()
     write_to_stderr(json.dumps(dict(data), default=str) + "\n")

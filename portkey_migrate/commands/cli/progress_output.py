@@ -66,7 +66,7 @@ class ProgressPrinter:
     def _show_live(self, lines: Sequence[str]) -> None:
         """Not during a question about another subject, because the lines would replace it."""
         if not self._open_questions:
-            printing.live(lines)
+            printing.LIVE.show(lines)
 
     def asking(self, ask: Callable[[str], str] | None) -> Callable[[str], str] | None:
         """The same prompt. Before a question, it prints the lines that were held back."""

@@ -42,7 +42,7 @@ def finish_current_step(stop: Callable[[], None]) -> AbstractContextManager[None
         if pressed:
             raise KeyboardInterrupt
         pressed.append(number)
-        printing.keep_live_lines()
+        printing.LIVE.keep()
         write_to_stderr("\nStopping after the current step. Press Ctrl-C again to stop immediately.\nYou can continue later in both cases.\n")
         stop()
 
@@ -105,7 +105,7 @@ class LostTerminal:
             return
         if number == signal.SIGHUP and number not in self._signals:
             self._write_to_log()
-        printing.keep_live_lines()
+        printing.LIVE.keep()
         if not self._signals:
             notice = f"\n{signal.Signals(number).name}: going on until the users of {', '.join(sorted(self._down))} are served.\n"
             with suppress(OSError):

@@ -39,23 +39,14 @@ def parse(typed: Sequence[str], *, everything: bool = False, kind_alone: bool = 
     kind, *names = words
     text = " ".join(typed)
     if kind not in KIND_NAMES:
-        near = nearest(kind, list(KIND_NAMES)) or (kind[:-1] if kind[:-1] in KIND_NAMES else "")
-        if near and names:
-            meant = f"{near} {shell_word(names[0])}"
+        near = nearest(kind, list(KIND_NAMES))
+        if near and (names or kind_alone):
+            meant = f"{near} {shell_word(names[0])}" if names else near
             raise Usage(f"there is no kind {kind!r}, did you mean {near}?", hint=f"migrate {_verb()} {meant}")
-        if near and kind_alone:
-            raise Usage(f"there is no kind {kind!r}, did you mean {near}?", hint=f"migrate {_verb()} {near}")
-        if len(words) == 1:
-            raise Usage(
-                f"{text!r} is a name without a kind",
-                why=f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}",
-                hint=f"migrate {_verb()} app {shell_word(kind)}",
-            )
-        raise Usage(
-            f"{text!r} is not a subject",
-            why=f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}",
-            hint=f"migrate {_verb()} --help",
-        )
+        why = f"a subject is typed KIND NAME or KIND/NAME; the kinds are {', '.join(KIND_NAMES)}"
+        if not names:
+            raise Usage(f"{text!r} is a name without a kind", why=why, hint=f"migrate {_verb()} app {shell_word(kind)}")
+        raise Usage(f"{text!r} is not a subject", why=why, hint=f"migrate {_verb()} --help")
     if kind_alone and not names:
         return kind
     if len(names) != 1 or not names[0] or "/" in names[0]:

@@ -16,11 +16,8 @@ from collections.abc import AsyncIterator, Callable
 from typing import Any, NamedTuple
 
 import uvicorn
-from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
-from starlette.requests import Request
 from starlette.responses import HTMLResponse, PlainTextResponse, Response, StreamingResponse
-from starlette.routing import Route
 from starlette.types import Receive, Scope, Send
 
 from portkey_migrate.commands.report.team.team_page import TeamPage
@@ -76,27 +73,20 @@ def application(read: Callable[[], TeamPage], address: Address) -> Any:
     """The ASGI application. `read`: collects the page."""
     latest = _Latest(read)
 
-    async def page(_: Request) -> Response:
-        return HTMLResponse(html.framed(await latest.main(), live=True), headers=_HEADERS)
-
-    async def events(_: Request) -> Response:
-        return StreamingResponse(_events(latest), media_type="text/event-stream", headers=_HEADERS)
-
-    routes = Starlette(routes=[Route("/", page), Route("/events", events)])
-    routes.router.redirect_slashes = False
-
     async def guarded(scope: Scope, receive: Receive, send: Send) -> None:
         """Refuses everything but a GET for this host with the token. A wrong token and a wrong path get the same answer."""
         headers = dict(scope["headers"])
         inner = address.inner_path(scope["path"])
         if not address.accepts(headers.get(b"host", b"").decode("latin-1")):
-            answer: Any = PlainTextResponse("This server has another name.\n", 421, headers=_HEADERS)
-        elif inner is None or inner not in ("/", "/events"):
+            answer: Response = PlainTextResponse("This server has another name.\n", 421, headers=_HEADERS)
+        elif inner not in ("/", "/events"):
             answer = PlainTextResponse("Not found. The link may have changed.\n", 404, headers=_HEADERS)
         elif scope["method"] != "GET":
             answer = PlainTextResponse("This page is for reading only.\n", 405, headers={**_HEADERS, "Allow": "GET"})
+        elif inner == "/events":
+            answer = StreamingResponse(_events(latest), media_type="text/event-stream", headers=_HEADERS)
         else:
-            answer, scope = routes, {**scope, "path": inner, "raw_path": inner.encode()}
+            answer = HTMLResponse(html.framed(await latest.main(), live=True), headers=_HEADERS)
         await answer(scope, receive, send)
 
     return guarded

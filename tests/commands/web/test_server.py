@@ -255,7 +255,7 @@ def test_missing_packages_are_named_in_one_line(migrate_serve: Callable[..., Any
     for name in ("qr_code", "server"):
         monkeypatch.delitem(sys.modules, f"portkey_migrate.commands.web.{name}")
         monkeypatch.delattr(portkey_migrate.commands.web, name)
-    monkeypatch.setitem(sys.modules, "starlette.applications", None)
+    monkeypatch.setitem(sys.modules, "starlette.responses", None)
     monkeypatch.setitem(sys.modules, "segno", None)
     code, err = migrate_serve()
     assert code == 2

@@ -6,8 +6,8 @@ screen and in the log.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
 from datetime import datetime
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
@@ -198,17 +198,10 @@ class Notifications:
         if isinstance(error, NeedsOperator) and "failed_transition" in error.data:
             self.tell(messages.parked(error.data["failed_transition"]["subject"].id))
 
-
-@contextmanager
-def closing(log: Callable[[], AbstractContextManager[EventHandler]]) -> Iterator[list[Notifications]]:
-    """Closes the notifications that are added to the list, after the command has released its lock. `log`: opens the log for their last problems."""
-    opened: list[Notifications] = []
-    try:
-        yield opened
-    finally:
-        for notifications in opened:
-            notifications.close()
-            if notifications.problems:
-                with log() as say:
-                    for problem in notifications.problems:
-                        say({"event": "note", "text": problem})
+    def close_and_report(self, log: Callable[[], AbstractContextManager[EventHandler]]) -> None:
+        """For the end of a command. `log` opens the log again, for the last problems."""
+        self.close()
+        if self.problems:
+            with log() as say:
+                for problem in self.problems:
+                    say({"event": "note", "text": problem})

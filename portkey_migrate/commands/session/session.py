@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from portkey_migrate.commands.report.status.serving import CLUSTERS
-from portkey_migrate.commands.session import notifications, other_migrations, plan_files
+from portkey_migrate.commands.session import other_migrations, plan_files
 from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.commands.session.connections import LAB, Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import k3s_may_be_gone, refuse_after_finish
@@ -302,7 +302,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
     connections = _connections_for(plan, state, options, finishes=finishes)
     log = partial(log_progress, state, say, connections.ports.clock)
     with (
-        notifications.closing(log) as notifying,
+        ExitStack() as after_the_lock,
         Journal.open(
             state, world=connections.name, clock=connections.ports.clock, ids=connections.ports.ids, committed=connections.ports.committed
         ) as journal,
@@ -318,7 +318,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         else:
             write({"event": "note", "text": f"Warning: {fault.what}, so this rollback uses the plan of the last move. {fault.why}"})
         notices = Notifications(plan, connections.settings, connections.name, write)
-        notifying.append(notices)
+        after_the_lock.callback(notices.close_and_report, log)
         notices.report_problems()
 
         def report(event: Mapping[str, Any]) -> None:

@@ -259,15 +259,6 @@ def _with_next(outcome: Outcome) -> Outcome:
     return replace(outcome, lines=(*outcome.lines, outcome.next)) if outcome.next else outcome
 
 
-def _require_kubeconfigs(connections: Connections, k3s_is_optional: Callable[[], bool]) -> None:
-    """Fails before anything is written."""
-    try:
-        connections.contexts()
-    except NoKubeconfig:
-        if not k3s_is_optional():
-            raise
-
-
 def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: bool) -> Connections:
     """Raises what can be refused before anything is written."""
     from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -276,7 +267,12 @@ def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: boo
     Journal.refuse_locked(state)  # first, because the lab would not answer while another command hangs
     connections = environment(options, plan)
     journal_exists = Journal.exists(state, connections.name)  # refuses a foreign journal before any call to a cluster
-    _require_kubeconfigs(connections, lambda: journal_exists and (finishes or k3s_may_be_gone(ReadOnlyJournal(state))))
+    try:
+        connections.contexts()
+    except NoKubeconfig:
+        k3s_is_optional = journal_exists and (finishes or k3s_may_be_gone(ReadOnlyJournal(state)))
+        if not k3s_is_optional:
+            raise
     if not journal_exists:
         connections.set_unverified(options, {})
         connected = connections.connect()  # creates no journal if the clusters do not answer, or have one already

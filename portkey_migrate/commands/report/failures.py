@@ -33,16 +33,16 @@ class FailureSummary(NamedTuple):
     safe: str  # the state that everything is in now
 
 
-def summarize(code: str, why: str, data: Mapping[str, Any], tz: tzinfo | None, *, others_down: bool = False) -> FailureSummary | None:
-    """Returns None if the error is not about a transition. Then its own texts are shown."""
-    failed = data.get("failed_transition")
+def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
+    """An error that is not about a transition keeps its own texts."""
+    own, failed = FailureSummary(error.what, error.why, error.safe), error.data.get("failed_transition")
     if not failed or failed["transition"] is None:
-        return None
-    if code == _ROLLED_BACK:
-        return _after_rollback(failed, why, tz, others_down=others_down)
+        return own
+    if error.code == _ROLLED_BACK:
+        return _after_rollback(failed, error.why, tz, others_down=bool(error.down or error.others))
     # The summary replaces the sentence that names the step and the object at which a rollback has stopped.
-    cause = getattr(data.get("failed"), "what", "") if failed["transition"].direction == "back" else ""
-    return _while_down(failed, "; ".join(filter(None, (cause, why))), tz)
+    cause = getattr(error.data.get("failed"), "what", "") if failed["transition"].direction == "back" else ""
+    return _while_down(failed, "; ".join(filter(None, (cause, error.why))), tz) or own
 
 
 def _after_rollback(failed: Mapping[str, Any], why: str, tz: tzinfo | None, *, others_down: bool) -> FailureSummary:
@@ -132,11 +132,6 @@ class Failure(NamedTuple):
         return [*out, *_commands("next", "or", words.commands(error.hint))]
 
 
-def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
-    summary = summarize(error.code, error.why, error.data, tz, others_down=bool(error.down or error.others))
-    return summary or FailureSummary(error.what, error.why, error.safe)
-
-
 def _other_failures(error: MigrateError, tz: tzinfo | None) -> Iterator[str]:
     """A sentence for each further subject that has failed in the same command. It says for how long that one was down."""
     for subject, other in error.others.items():
@@ -180,7 +175,7 @@ def document(error: MigrateError) -> dict[str, Any]:
         out["down"] = list(error.down)
     if error.others:
         out["also"] = list(_other_failures(error, UTC))
-    check = check_of(error)
+    check = _detail(error, "check")
     if check:
         out["check"] = check
     if isinstance(error.data.get("opens"), datetime):
@@ -196,25 +191,20 @@ def document(error: MigrateError) -> dict[str, Any]:
     return {**out, "holder": {**{name: error.data.get(name) for name in ("who", "host", "pid", "doing")}, "since": at}}
 
 
-def check_of(error: MigrateError) -> str:
-    """The check that failed, also if it caused a rollback or stopped a move. "": no check failed."""
+def _detail(error: MigrateError, key: str) -> Any:
+    """From the data of the error, or else of the one that has caused its rollback or stopped its move."""
     failed = error.data.get("failed")
-    return str(error.data.get("check") or (check_of(failed) if isinstance(failed, MigrateError) else ""))
+    return error.data.get(key) or (_detail(failed, key) if isinstance(failed, MigrateError) else None)
 
 
 def _logs(error: MigrateError) -> list[Block]:
     """The ends of logs, if they were read for this error or for the one that caused it."""
     out: list[Block] = []
-    for title, lines, command in _find_log_excerpts(error):
+    for title, lines, command in _detail(error, "log_excerpts") or ():
         out += _labelled("log", title)
         out += [Line(line, indent=14, prefix=" " * 12) for line in lines]
         out += [Command(command, label=" " * 11)] if command else []
     return out
-
-
-def _find_log_excerpts(error: MigrateError) -> Sequence[tuple[str, Sequence[str], str]]:
-    failed = error.data.get("failed")
-    return error.data.get("log_excerpts") or (_find_log_excerpts(failed) if isinstance(failed, MigrateError) else ())
 
 
 def _labelled(label: str, text: str) -> list[Block]:

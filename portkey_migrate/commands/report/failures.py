@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import fixes, formats, words
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.commands.report.drawing.terminal import Terminal
-from portkey_migrate.commands.report.status import app_facts, serving
+from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, effect
 from portkey_migrate.core.errors import SAFE_UNCHANGED, MigrateError
 from portkey_migrate.core.model import API_VERSION
@@ -66,7 +66,7 @@ def _while_down(failed: Mapping[str, Any], why: str, tz: tzinfo | None) -> Failu
     since, seconds = serving.outage(failed["transitions"], now)
     if since is None:
         return None
-    active = serving.describe_writer(OpenTransition(failed["transition"], failed["rows"]), node=app_facts.source_node_in(failed["rows"]))
+    active = serving.describe_writer(OpenTransition(failed["transition"], failed["rows"]))
     runbook = f"To roll back without `migrate`, follow state/undo/{subject.id.replace('/', '-')}.md."
     return FailureSummary(f"{subject.id} {words.down_since(since, now, tz, seconds, subject.outage)}: {active}.", why, runbook)
 

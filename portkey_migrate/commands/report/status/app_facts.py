@@ -5,13 +5,12 @@ A fact without a recorded check is shown as unknown or left out, and an estimate
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from typing import Any
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import serving
-from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_nodes
+from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_node
 from portkey_migrate.core import text as core_text
 from portkey_migrate.core.model.effects import POSTPONED
 from portkey_migrate.core.model.tasks import ADOPTED
@@ -52,16 +51,6 @@ def collect(
     )
 
 
-def source_node(past: Any) -> str:
-    """The node on K3s that last had the volume open; "" if no check recorded one."""
-    return source_node_in(past.rows) if past is not None else ""
-
-
-def source_node_in(rows: Sequence[Any]) -> str:
-    """Like `source_node`, for a list of rows."""
-    return listed(source_nodes(rows))
-
-
 class _RecordedFacts:
     """The newest row, and the newest result of an entry check, for each effect."""
 
@@ -93,9 +82,9 @@ def _values(row: Any) -> dict[str, Any]:
 def _data(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, *, begun: bool) -> str:
     """Which checks of the data passed, where and when."""
     if serves == "nobody":
-        before = source_node(facts.past)
+        before = source_node(facts.past.rows)
         opened = f"before the outage only {before} had the RBD image open; now " if before else ""
-        return f"{opened}{serving.describe_writer(moving, node=before, past=facts.past)}"
+        return f"{opened}{serving.describe_writer(moving, past=facts.past)}"
     check = facts.row("one-writer:target", "one-writer:source")
     if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
         to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
@@ -153,7 +142,8 @@ def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None
     if moving is None:
         return ""
     if moving.transition.outcome == "parked":
-        return f"{_command(subject)}; K3s starts the app only after its old Pods have ended and {source_node(facts.past) or 'its node'} has responded"
+        node = source_node(facts.past.rows) or "its node"
+        return f"{_command(subject)}; K3s starts the app only after its old Pods have ended and {node} has responded"
     return f"automatic if a step fails before the switchover{_expected_downtime(outages.last_automatic_rollback(facts.past.moves), facts)}"
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FREE_K3S_DISKS, NOWHERE, STOPPED_NODE
+from portkey_migrate.core.text import listed
 from portkey_migrate.journal import outages
 
 if TYPE_CHECKING:
@@ -56,10 +57,10 @@ def last_machine(snapshot: Any) -> Any | None:
     return max(machines, key=lambda one: _left_at(snapshot, one), default=None)
 
 
-def source_nodes(rows: Sequence[Any]) -> list[str]:
-    """The nodes on K3s that last had the app's images open; [] if no check recorded them."""
+def source_node(rows: Sequence[Any]) -> str:
+    """The nodes on K3s that last had the app's images open, as text; "" if no check recorded them."""
     checked = [row for row in rows if row.item.get("effect") == "one-writer:source" and row.done_at is not None and row.result is not None]
-    return [str(node) for node in checked[-1].result.values.get("nodes") or ()] if checked else []
+    return listed([str(node) for node in checked[-1].result.values.get("nodes") or ()]) if checked else ""
 
 
 def _left_at(snapshot: Any, node: Any) -> datetime:
@@ -169,7 +170,7 @@ _BACK = (
 )
 
 
-def describe_writer(moving: OpenTransition | None, *, node: str = "", past: Any = None) -> str:
+def describe_writer(moving: OpenTransition | None, *, past: Any = None) -> str:
     """Which cluster may write the data of an app that is down, as far as the journal has evidence.
 
     A clause for the first line. `past`: the earlier moves of the app, whose checks count if they ran in the same outage.
@@ -177,6 +178,7 @@ def describe_writer(moving: OpenTransition | None, *, node: str = "", past: Any 
     "No writer is active" needs a check that saw it. Without one, the writer is unknown.
     """
     rows = [*_in_this_outage(past), *(moving.rows if moving is not None else ())]
+    node = source_node(past.rows if past is not None else rows)
     back = moving is not None and moving.transition.direction == "back"
     for condition, what, text in _BACK if back else _FORWARD:
         if any(effect(row) == what and _meets(row, condition) for row in rows):

@@ -245,7 +245,7 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
     if one.serves == "nobody":
         down = words.down_since(one.down_since, now, tz, one.down_seconds, one.budget) if one.down_since else "is down"
         then = "The move has stopped and needs you." if parked else _running(moving) if locked else "The move is not finished."
-        return f"{one.subject} {down}: {serving.describe_writer(moving, node=app_facts.source_node(known.past), past=known.past)}. {then}"
+        return f"{one.subject} {down}: {serving.describe_writer(moving, past=known.past)}. {then}"
     if moving is not None and parked and outages.is_commit(moving.transition):
         return f"The commit of {one.subject} has stopped and needs you. Its users stay on Talos; `migrate guard` checks that it answers."
     if parked:

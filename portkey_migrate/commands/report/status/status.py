@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
@@ -216,13 +216,11 @@ class Report(NamedTuple):
         return [one._replace(note="next") if one is following and not one.note else one for one in shown]
 
     def _apps(self, shown: list[SubjectStatus], *, wide: bool) -> Table:
-        columns = COLUMNS + (WIDE_COLUMNS if wide else ())
-        used = [column for column in columns if wide or column.always or any(column.cell(one) for one in shown)]
-        used.sort(key=lambda column: column.title == "NOTE")  # the last column can be shown below its row
-        rows: list[tuple[str, ...] | Rule] = [tuple(column.cell(one) for column in used) for one in shown]
+        empty = [column.title for column, cell in _COLUMNS.items() if column.title in _ONLY_IF_FILLED and not any(map(cell, shown))]
+        columns = tuple(column for column in _COLUMNS if wide or column.title not in (*_ONLY_WIDE, *empty))
+        rows = [tuple(_COLUMNS[column](one) for column in columns) for one in shown]
         rest = self._not_shown(shown)
-        titled = tuple(Column(column.title, column.folds, below=column.title == "NOTE", marks=not column.title) for column in used)
-        return Table(titled, (*rows, Rule(f"   {rest}")) if rest else tuple(rows))
+        return Table(columns, (*rows, Rule(f"   {rest}")) if rest else tuple(rows))
 
     def _not_shown(self, shown: list[SubjectStatus]) -> str:
         """The other apps by cluster: `27 more on K3s`."""
@@ -246,29 +244,21 @@ def _served_by(one: SubjectStatus) -> str:
     return served if one.confirmed else f"{served} (not confirmed)"
 
 
-class StatusColumn(NamedTuple):
-    """A column of the table of apps. To add one, add a line to `COLUMNS`."""
-
-    title: str
-    cell: Any  # SubjectStatus → str
-    folds: bool = False
-    always: bool = True
-
-
-COLUMNS = (
-    StatusColumn("", lambda one: one.symbol),
-    StatusColumn("APP", lambda one: one.name),
-    StatusColumn("STATE", lambda one: one.state),
-    StatusColumn("SERVED BY", _served_by),
-    StatusColumn("DOWN", lambda one: one.down, always=False),
-    StatusColumn("BACK TO K3S", lambda one: one.back, folds=True, always=False),
-    StatusColumn("NOTE", lambda one: one.note, folds=True, always=False),
-)
-WIDE_COLUMNS = (
-    StatusColumn("METHOD", lambda one: one.method),
-    StatusColumn("PHASE", lambda one: one.phase),
-    StatusColumn("SINCE", lambda one: words.utc(one.since) or "-"),
-)
+#: The columns of the table of apps, each with its cell. The note is last, because it can be shown below its row.
+_COLUMNS: dict[Column, Callable[[SubjectStatus], str]] = {
+    MARK_COLUMN: lambda one: one.symbol,
+    Column("APP"): lambda one: one.name,
+    Column("STATE"): lambda one: one.state,
+    Column("SERVED BY"): _served_by,
+    Column("DOWN"): lambda one: one.down,
+    Column("BACK TO K3S", folds=True): lambda one: one.back,
+    Column("METHOD"): lambda one: one.method,
+    Column("PHASE"): lambda one: one.phase,
+    Column("SINCE"): lambda one: words.utc(one.since) or "-",
+    Column("NOTE", folds=True, below=True): lambda one: one.note,
+}
+_ONLY_WIDE = ("METHOD", "PHASE", "SINCE")
+_ONLY_IF_FILLED = ("DOWN", "BACK TO K3S", "NOTE")
 
 
 def _fixes(lines: Sequence[str]) -> list[Block]:

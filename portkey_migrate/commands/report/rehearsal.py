@@ -114,24 +114,20 @@ def _waits(app: Mapping[str, Any]) -> str:
     """What the move waited for, the longest first."""
     total: dict[str, float] = {}
     for wait in app.get("waits") or []:
-        if isinstance(wait, Mapping):
-            what = str(wait.get("what") or wait.get("reason") or "something")
-            total[what] = total.get(what, 0.0) + float(wait.get("seconds") or 0)
+        total[wait["what"]] = total.get(wait["what"], 0.0) + wait["seconds"]
     longest = sorted(total.items(), key=lambda one: -one[1])
     return listed([f"{duration(seconds)} for {what}" for what, seconds in longest], 6)
 
 
-def _fault(fault: Any) -> str:
+def _fault(fault: Mapping[str, Any]) -> str:
     """The fault, and the calls that it affected."""
-    if not isinstance(fault, Mapping) or "kind" not in fault:
-        return _plain(fault)
-    places = [str(hit.get("at", hit)) if isinstance(hit, Mapping) else str(hit) for hit in fault.get("hit") or []]
+    places = [hit["at"] for hit in fault["hit"]]
     hit = listed(places) if places else "no call was affected"
     return f"{fault['kind']} at {fault.get('counts', '')} call {fault.get('nth', '')}: {hit}".replace("  ", " ")
 
 
-def _plain(value: Any) -> str:
-    return ", ".join(f"{key} {inner}" for key, inner in value.items() if inner not in (None, "")) if isinstance(value, Mapping) else str(value)
+def _plain(value: Mapping[str, Any]) -> str:
+    return ", ".join(f"{key} {inner}" for key, inner in value.items() if inner not in (None, ""))
 
 
 #: The world in which the plan of `migrate init --example` runs from its first phase to its last.

@@ -13,7 +13,7 @@ from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.pages import Page, shown
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
-from portkey_migrate.commands.report.progress.progress import QuestionPage
+from portkey_migrate.commands.report.progress.progress import question_page
 
 _INDENT = 6
 #: What is running now. It may be shown only if `updates_lines()` is true, and all other output clears it.
@@ -75,7 +75,7 @@ def question(text: str) -> None:
     """Prints a question on stderr. The cursor stays on its line."""
     LIVE.clear()
     terminal = terminal_of(sys.stderr)
-    write_to_stderr(formats.render(QuestionPage(text, terminal.width), "table", terminal).rstrip("\n") + " ")
+    write_to_stderr(formats.render(question_page(text, terminal.width), "table", terminal).rstrip("\n") + " ")
 
 
 def progress(lines: Iterable[str]) -> None:

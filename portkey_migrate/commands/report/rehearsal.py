@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Table
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Lines, Table
 from portkey_migrate.core.text import duration, listed, shell_word
 
 _EXITS = {"clean": 0, "blocked": 3}
@@ -134,27 +134,10 @@ def _plain(value: Mapping[str, Any]) -> str:
 WHOLE_EXAMPLE = "portkey-start-apps"
 
 
-class LabStart(NamedTuple):
+def lab_start(world: str, seed: int, kubeconfig: str, first_command: str, *, is_for_single_apps: bool) -> Lines:
     """`migrate lab up`: what to do with the lab that has started."""
-
-    world: str
-    seed: int
-    kubeconfig: str
-    first_command: str
-    whole_plan: str = ""  # the world in which all of the plan works, if it does not in this one
-
-    def names(self) -> list[str]:
-        return [self.world]
-
-    def document(self) -> dict[str, Any]:
-        return self._asdict()
-
-    def blocks(self, *, wide: bool) -> list[Block]:
-        part = f"It has Talos already, so move single apps. For all phases of the plan, use --world {self.whole_plan}."
-        return [
-            Line(f"The lab is running (world {self.world}, seed {self.seed})."),
-            *([Line(part)] if self.whole_plan else []),
-            Line("To use kubectl:"),
-            Command(f"kubectl --kubeconfig {shell_word(self.kubeconfig)} --context source get ns", label=" "),
-            Command(self.first_command, label="Run the two export lines, then:"),
-        ]
+    lines = [f"The lab is running (world {world}, seed {seed})."]
+    if is_for_single_apps:
+        lines.append(f"It has Talos already, so move single apps. For all phases of the plan, use --world {WHOLE_EXAMPLE}.")
+    kubectl = Command(f"kubectl --kubeconfig {shell_word(kubeconfig)} --context source get ns", label=" ")
+    return Lines([*lines, "To use kubectl:", kubectl, Command(first_command, label="Run the two export lines, then:")])

@@ -14,7 +14,7 @@ from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.progress import activities
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
-from portkey_migrate.commands.report.progress.progress import Progress, QuestionPage
+from portkey_migrate.commands.report.progress.progress import Progress, question_page
 from portkey_migrate.commands.report.progress.short_progress import ShortProgress
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.items import Check, Confirm
@@ -77,7 +77,7 @@ def screen_of(name, direction, states):
                 continue
             lines += row(progress, item, **({"verdict": "warn", "why": DNS} if item.name == "names-lead-to-the-app" else {}))
             if isinstance(item, Confirm):
-                question = QuestionPage(f"{fill_in(item.question, [], method, [MEASURED] if name == 'copy' else [])} [y/N] ", 80)
+                question = question_page(f"{fill_in(item.question, [], method, [MEASURED] if name == 'copy' else [])} [y/N] ", 80)
                 lines += [*progress.before_question(), *formats.render(question, "table", Terminal(80)).splitlines()]
             if is_down and effect_of(item).startswith("serves:"):
                 is_down, lines = False, lines + progress.lines({"event": "up", "subject": APP, "for": 31.0})
@@ -163,7 +163,7 @@ def test_text_from_a_cluster_cannot_add_a_line_or_a_mark():
 
 
 def test_short_question_stays_on_its_line():
-    assert formats.render(QuestionPage("Switch attic off. Is it off? [y/N] ", 80), "table", Terminal(80)) == "Switch attic off. Is it off? [y/N]\n"
+    assert formats.render(question_page("Switch attic off. Is it off? [y/N] ", 80), "table", Terminal(80)) == "Switch attic off. Is it off? [y/N]\n"
 
 
 def test_result_counts_the_subjects_that_have_reached_the_same_state():

@@ -9,7 +9,7 @@ import click
 
 from portkey_migrate.commands.cli import completion, options, paths, printing, run_command, subjects
 from portkey_migrate.commands.report.drawing.pages import Lines
-from portkey_migrate.commands.report.rehearsal import WHOLE_EXAMPLE, LabStart, Rehearsal
+from portkey_migrate.commands.report.rehearsal import Rehearsal, lab_start
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import aliases
 from portkey_migrate.core.text import shell_line
@@ -42,8 +42,7 @@ def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
     exports = lab_session.up(world=world, seed=seed, folder=paths.home_or_here(shared.home))
     printing.result(Lines(tuple(f"export {name}={shell_line([value])}" for name, value in exports.items())), "name")
     next_ = lab_session.first_command(world) if paths.has_plan(shared.home) else "migrate init"
-    whole_plan = WHOLE_EXAMPLE if lab_session.is_for_single_apps(world) else ""
-    printing.notice(LabStart(world, seed, str(lab_session.kubeconfig(exports)), next_, whole_plan))
+    printing.notice(lab_start(world, seed, lab_session.kubeconfig(exports), next_, is_for_single_apps=lab_session.is_for_single_apps(world)))
 
 
 @command.command("wait")

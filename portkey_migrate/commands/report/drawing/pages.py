@@ -6,6 +6,7 @@ escaped, so text from outside must not go there.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.commands.report.drawing.terminal import MARKS
@@ -77,18 +78,18 @@ class Page(Protocol):
 
 
 class Lines(NamedTuple):
-    """A few sentences that need no document, such as a question or a message of the lab."""
+    """A few sentences that need no document, such as a question or a message of the lab. A plain text stands for a `Line`."""
 
-    lines: tuple[str, ...]
+    lines: Sequence[str | Line | Command]
 
     def document(self) -> dict[str, Any]:
-        return {"lines": list(self.lines)}
+        return {"lines": self.names()}
 
     def names(self) -> list[str]:
-        return list(self.lines)
+        return [line if isinstance(line, str) else line.text for line in self.lines]
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        return [Line(line) for line in self.lines]
+        return [Line(line) if isinstance(line, str) else line for line in self.lines]
 
 
 # ---- escaping ----

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, tzinfo
-from typing import Any, NamedTuple
+from typing import Any
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import Block, Line, complete, shown
+from portkey_migrate.commands.report.drawing.pages import Line, Lines, complete, shown
 from portkey_migrate.core.text import count, duration
 
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
@@ -209,23 +209,12 @@ def _down(event: Mapping[str, Any]) -> str:
 _BETWEEN_SENTENCES = re.compile(r"(?<=[\w)`\"'][.?])(?<!\be\.g\.)(?<!\bi\.e\.) (?=[^\[ ])")
 
 
-class QuestionPage(NamedTuple):
+def question_page(text: str, width: int) -> Lines:
     """A question on the terminal. One that is longer than a line becomes a list, so that the operator can find each fact.
 
     The first sentence is the heading, and the last one asks. Only the heading begins at the margin, because a question can quote a cluster.
     """
-
-    text: str
-    width: int
-
-    def document(self) -> dict[str, Any]:
-        return {"lines": [self.text]}
-
-    def names(self) -> list[str]:
-        return [self.text]
-
-    def blocks(self, *, wide: bool) -> list[Block]:
-        heading, *others = _BETWEEN_SENTENCES.split(self.text.strip())
-        if not others or len(self.text) < self.width:
-            return [Line(self.text)]
-        return [Line(heading), *(Line(fact, indent=4, prefix="  - ") for fact in others[:-1]), Line(others[-1], prefix="  ")]
+    heading, *others = _BETWEEN_SENTENCES.split(text.strip())
+    if not others or len(text) < width:
+        return Lines([text])
+    return Lines([heading, *(Line(fact, indent=4, prefix="  - ") for fact in others[:-1]), Line(others[-1], prefix="  ")])

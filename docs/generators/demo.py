@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from docs.generators.terminal_output import final_lines, read_to_end
+from portkey_migrate.commands.cli import paths
 from portkey_migrate.commands.rehearsal import processes, run, subjects
 from portkey_migrate.commands.rehearsal.rehearse import folders
 from portkey_migrate.commands.report import failures
@@ -102,7 +103,7 @@ def main() -> int:
     start = time.perf_counter()
     processes.import_modules()
     os.environ.update(TERM="xterm", COLUMNS="80", NO_COLOR="1")  # of the terminal that the commands get
-    home = run.session_home()
+    home = paths.home(None)
     request = run.RehearsalRequest(f"app/{[*APPS][-1]}", SEED, WORLD, draws=False)
     with folders(home, request, None) as (state, scratch), run.start_rehearsal(request, home, state, scratch) as rehearsal:
         rehearsal.other_apps = tuple(f"app/{app}" for app in APPS)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.commands.cli import paths
 from portkey_migrate.commands.rehearsal import crash_points, fault_at_each_call, run, sampling
 from portkey_migrate.commands.rehearsal.rehearse import example_world
 from portkey_migrate.commands.rehearsal.sampling import Sample
@@ -150,7 +151,7 @@ def run_trial(trial: Trial) -> Outcome:
     """Runs one rehearsal and lists what is wrong."""
     if trial.option == "lose_computer":
         return _lose_computer(trial)
-    home = run.session_home()
+    home = paths.home(None)
     with tempfile.TemporaryDirectory(prefix="pm-crash-") as scratch:
         folder = Path(scratch)
         request = run.RehearsalRequest(trial.subject, trial.seed, trial.world or example_world(trial.subject))
@@ -181,7 +182,7 @@ def run_trial(trial: Trial) -> Outcome:
 def _lose_computer(trial: Trial) -> Outcome:
     began, arguments = time.perf_counter(), f"--lose-computer {trial.value} --seed {trial.seed}"
     with tempfile.TemporaryDirectory(prefix="pm-crash-") as scratch:
-        points, errors = lost_computer.lose_everywhere(trial.value, trial.seed, run.session_home(), Path(scratch), trial.sample)
+        points, errors = lost_computer.lose_everywhere(trial.value, trial.seed, paths.home(None), Path(scratch), trial.sample)
     summary = f"{points} points, {len(errors)} failed runs  {time.perf_counter() - began:.1f} s"
     return Outcome(f"{arguments:<58} {summary}", tuple(errors), f'make test-lab SUITE=crash ARGS="{arguments}"')
 
@@ -281,7 +282,7 @@ def _transition_errors(state: Path, subject: str) -> list[str]:
 def main(argv: list[str]) -> int:
     """Runs everything, a sample (`sampling.py`), or one rehearsal: `app/speedtest --scenario pause-reverted`."""
     arguments = _arguments(argv)
-    plan = load_plan(run.session_home())
+    plan = load_plan(paths.home(None))
     methods = {subject: plan.apps[subject.partition("/")[2]].method for subject in arguments.pop("subjects") or SUBJECTS}
     seed, world, sample = arguments.pop("seed"), arguments.pop("world"), sampling.sample_from_environment()
     chosen = arguments.pop("lose_computer")

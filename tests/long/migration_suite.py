@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.rehearsal import run, sampling
+from portkey_migrate.commands.cli import paths
+from portkey_migrate.commands.rehearsal import sampling
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.commands.rehearsal.sampling import Sample
 from portkey_migrate.commands.rehearsal.whole_plan import ALL, FEW_APPS
@@ -64,7 +65,7 @@ class Trial:
 
 def trials(sample: Sample) -> list[Trial]:
     """All rehearsals, the longest first."""
-    plan = load_plan(run.session_home())
+    plan = load_plan(paths.home(None))
     whole = [Trial(ALL, seed=seed) for seed in SEEDS]
     back = [Trial(ALL, "rollback_at", phase.name) for phase in plan.phases]
     kills = [Trial(f"node/{name}", "kill", "all", sample=sample) for name in plan.nodes]
@@ -101,7 +102,7 @@ def run_trial(trial: Trial) -> Outcome:
     options: dict[str, Any] = {trial.option: trial.value} if trial.option else {}
     with tempfile.TemporaryDirectory(prefix="pm-migration-") as folder:
         options |= {"seed": trial.seed, "sample": trial.sample, "world": trial.world}
-        document = rehearse(trial.subject, home=run.session_home(), folder=Path(folder), **options)
+        document = rehearse(trial.subject, home=paths.home(None), folder=Path(folder), **options)
     if trial.option == "scenario":
         errors = scenario_errors(trial.value, document)
     else:

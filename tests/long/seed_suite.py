@@ -11,7 +11,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.rehearsal import run, sampling
+from portkey_migrate.commands.cli import paths
+from portkey_migrate.commands.rehearsal import sampling
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from tests.long.suite import Outcome, exit_status, outcomes
 
@@ -60,7 +61,7 @@ def errors_of(document: dict[str, Any]) -> list[str]:
 def run_one(job: tuple[str, int]) -> Outcome:
     subject, seed = job
     with tempfile.TemporaryDirectory(prefix="pm-rehearsal-") as folder:
-        document = rehearse(subject, seed=seed, home=run.session_home(), folder=Path(folder))
+        document = rehearse(subject, seed=seed, home=paths.home(None), folder=Path(folder))
     return Outcome(summary(document), tuple(errors_of(document)), f'make test-lab SUITE=rehearsals ARGS="{seed} {subject}"')
 
 

@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.commands.cli import paths
 from portkey_migrate.commands.rehearsal import lab_sockets, run, subjects
 from portkey_migrate.commands.rehearsal.processes import LAB, STATE, control_request
 from portkey_migrate.commands.rehearsal.rehearse import SCENARIOS_ARE_LISTED, refuse_unknown_names
@@ -142,7 +143,7 @@ def _nth(n: int) -> str:
 
 def verdict() -> dict[str, Any]:
     """The verdict on all moves so far, with those keys of a Rehearsal that apply."""
-    plan = load_plan(run.session_home())
+    plan = load_plan(paths.home(None))
     entries = subjects.read_subjects(Path(os.environ.get(STATE, "")))
     moved = [subject for subject, entry in entries.items() if subject.startswith("app/") and entry.state != "planned"]
     apps = [run.app_to_judge(app, entries[subject].state) for subject in moved if (app := plan.apps.get(subject.partition("/")[2]))]

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.commands.cli import paths
 from portkey_migrate.commands.rehearsal import crash_points, fault_at_each_call, processes, run, subjects, whole_plan
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
@@ -48,7 +49,7 @@ def rehearse(
     world = world or subjects.own_world(home_state) or example_world(subject)
     request = RehearsalRequest(subject, seed, world, to, rollback_at, scenario, fault, draws)
     refuse_unknown_names(request)
-    home = home or run.session_home()
+    home = home or paths.home(None)
     processes.import_modules()
     with folders(home, request, folder) as (state, scratch):
         facts = worlds.facts(world)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -16,7 +15,6 @@ from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.model import API_VERSION, App, Plan
-from portkey_migrate.core.plan.home import find_home
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import state_files
 from portkey_migrate.lab import faults
@@ -209,10 +207,6 @@ class RunningRehearsal:
 def moves_machines(subject: str) -> bool:
     """Then the rehearsal begins on K3s alone, runs the plan, and is about all apps."""
     return subject == "all" or subject.startswith("node/")
-
-
-def session_home() -> Path:
-    return find_home(Path(os.environ.get("PORTKEY_MIGRATE_HOME", "")))
 
 
 def journal_folder(home: Path, world: str, seed: int) -> Path:

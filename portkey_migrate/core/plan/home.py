@@ -1,23 +1,12 @@
-"""Finds the folder of a migration and the files of its plan."""
+"""Finds the files of a plan."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-from portkey_migrate.core.errors import NoPlan
-
 PHASE_FILE = re.compile(r"(?P<name>(?P<number>\d+)-[a-z0-9]+(?:-[a-z0-9]+)*)\.ya?ml")
 SHARED = ("migration", "apps")
-
-
-def find_home(start: Path) -> Path:
-    """The nearest folder, from `start` upwards, that contains `phases/`."""
-    start = start.absolute()
-    for folder in (start, *start.parents):
-        if (folder / "phases").is_dir():
-            return folder
-    raise NoPlan("no plan found", why=f"neither {start} nor a folder above it contains a folder phases/", hint="migrate init")
 
 
 def shared_file(phases: Path, name: str) -> Path:

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from portkey_migrate.commands.cli import paths
 from portkey_migrate.core.errors import NoPlan
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan import jsonschema
-from portkey_migrate.core.plan.home import find_home
 from portkey_migrate.core.plan.jsonschema import schema
 from portkey_migrate.core.plan.loader import load
 from portkey_migrate.core.plan.names import Names
@@ -140,14 +140,16 @@ def test_phase_can_accept_a_warning(load_plan: LoadPlan) -> None:
     assert lint(load_plan({"1-first.yaml": phase + "accept: {every-app-has-its-turn: 'beta stays; decided by us'}\n"})) == []
 
 
-def test_nearest_parent_folder_with_a_plan_is_used(write: Write, tmp_path: Path) -> None:
+def test_nearest_parent_folder_with_a_plan_is_used(write: Write, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """If there is none, the error names the folder where the search began."""
     home = write({})
     subfolder = home / "a" / "b"
     subfolder.mkdir(parents=True)
-    assert find_home(subfolder) == home
+    monkeypatch.chdir(subfolder)
+    assert paths.home(None) == home
+    monkeypatch.chdir(tmp_path)
     with pytest.raises(NoPlan) as caught:
-        find_home(tmp_path)
+        paths.home(None)
     assert str(tmp_path) in caught.value.why
 
 

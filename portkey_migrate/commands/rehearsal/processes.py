@@ -209,9 +209,6 @@ class RunningCommand:
         os.kill(self.pid, signal.SIGKILL)
         return self.wait()
 
-    def interrupt(self) -> None:
-        os.kill(self.pid, signal.SIGINT)
-
     @property
     def result_if_ended(self) -> CommandResult | None:
         pid, status = os.waitpid(self.pid, os.WNOHANG)

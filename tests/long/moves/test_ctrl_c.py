@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import signal
 from pathlib import Path
 
 import pytest
@@ -22,7 +24,7 @@ def test_ctrl_c_stops_after_the_current_step_and_the_same_command_continues(home
         process = processes.start(["advance", "app", "speedtest"], home, rehearsal.state, rehearsal.lab.path, folder=tmp_path / "first")
         while not rehearsal.lab.ask("held"):
             pass
-        process.interrupt()
+        os.kill(process.pid, signal.SIGINT)
         rehearsal.lab.ask("let-go")
         result = process.wait()
         assert result.code == STOPPED

@@ -6,6 +6,7 @@ The tests check names, which do not depend on the load of the machine. `benchmar
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
 from importlib.util import find_spec
@@ -81,7 +82,8 @@ def test_help_and_version_import_only_click_and_no_verb(working_folder: Path, ar
 @pytest.mark.world("subprocess")
 @pytest.mark.parametrize("with_journal", [False, True])
 def test_status_imports_only_click_and_rich(working_folder: Path, with_journal: bool) -> None:  # noqa: FBT001 - a parameter of the test
-    """Neither with a journal nor without one."""
+    """Neither with a journal nor without one, although there is a plan that it could load."""
+    shutil.copytree(Path(__file__).parents[2] / "phases", working_folder / "phases", dirs_exist_ok=True)
     if with_journal:
         make(working_folder / "state", 3)
     modules = imported_modules(["status"], working_folder)

@@ -1,4 +1,4 @@
-"""`status`, from the journal only, without the clusters, the plan or the lock."""
+"""`status`, from the journal. It asks no cluster, loads no plan and takes no lock."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.commands.cli import paths
+from portkey_migrate.commands.cli import paths, plan_duration
 from portkey_migrate.commands.report.drawing.pages import Page
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report
@@ -24,7 +24,7 @@ def read(home: str | None, state: str | None, *, utc: bool, only: str = "") -> R
     snapshot = load(state_folder, page=_PAGE, past=True, also=only)
     tz = UTC if utc else None
     if snapshot is None:
-        return status_page.nothing_begun(relative(state_folder), tz=tz)
+        return status_page.nothing_begun(relative(state_folder), tz=tz)._replace(seconds_left=plan_duration.load(paths.home_or_here(home)))
     guard = guard_file.load(state_folder)
     return status_page.build(snapshot, state_folder=relative(state_folder), now=now_of(snapshot), tz=tz, only=only, guard=guard)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ import pytest
 
 from benchmarks.journals import make
 from portkey_migrate.commands.cli import printing
+from portkey_migrate.journal import trust
 from portkey_migrate.systems.local.real import RealClock
 
 
@@ -52,3 +54,42 @@ def test_watch_redraws_until_ctrl_c(migrate: Callable[..., Any], monkeypatch: py
 def test_watch_needs_a_terminal(migrate: Callable[..., Any]) -> None:
     result = migrate("status", "-w")
     assert (result.status, result.out) == (2, "")
+
+
+def seconds_left(migrate, verb="status"):
+    result = migrate(verb, "-o", "json")
+    assert result.status == 0, result.err
+    return json.loads(result.out)["durationSeconds"]
+
+
+def test_duration_of_the_plan_is_shown_before_a_journal_exists(migrate, working_folder):
+    migrate("init", "--example")
+    assert "The rest of the plan takes at least" in migrate("status").out
+    assert seconds_left(migrate) == seconds_left(migrate, "plan")
+    assert not (working_folder / "state").exists()
+
+
+@pytest.mark.parametrize("verb", ["lint", "plan"])
+def test_edited_plan_never_shows_its_earlier_duration(migrate, working_folder, verb):
+    migrate("init", "--example")
+    before = seconds_left(migrate)
+    (working_folder / "phases/99-wait.yaml").write_text("goal: Wait\nsoak: 900d\ndo: [{task: wait, ask: 'Go on?'}]\n")
+    assert seconds_left(migrate) is None
+    result = migrate(verb)
+    assert result.status == 0, result.err
+    assert seconds_left(migrate) > before
+
+
+@pytest.mark.parametrize("content", ["", "nan", "9" * 400])
+def test_damaged_duration_is_left_out(migrate, working_folder, content):
+    migrate("init", "--example")
+    (file,) = (trust.own_folder() / "durations").iterdir()
+    file.write_text(content)
+    assert seconds_left(migrate) is None
+
+
+def test_duration_that_cannot_be_saved_stops_no_command(migrate, working_folder, monkeypatch):
+    (working_folder / "file").touch()
+    monkeypatch.setenv("XDG_STATE_HOME", str(working_folder / "file"))
+    assert migrate("init", "--example").status == 0
+    assert seconds_left(migrate) is None

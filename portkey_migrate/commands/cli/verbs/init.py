@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import click
 
-from portkey_migrate.commands.cli import options, paths, printing, run_command
+from portkey_migrate.commands.cli import options, paths, plan_duration, printing, run_command
 from portkey_migrate.commands.report.init import InitPage
+from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 
 STRATEGIES = ROLLING, ALL_AT_ONCE
@@ -46,4 +49,6 @@ def command(name: str, example: str | None, strategy: str, shared: run_command.S
             folder, state, shared.options(), name, all_at_once=strategy == ALL_AT_ONCE, other_migration=run_command.warn_of_other_migration
         )
     )
+    with suppress(PlanInvalid):  # it can have values that the operator has to decide
+        plan_duration.save(shared.plan())
     printing.result(InitPage(result), shared.output)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import click
 
-from portkey_migrate.commands.cli import options, printing, run_command
+from portkey_migrate.commands.cli import options, plan_duration, printing, run_command
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.plan_faults import Faults
 from portkey_migrate.core.model import Plan, aliases, products
@@ -26,6 +26,7 @@ def command(strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FB
 
     run_command.warn_unverified(shared.state_folder)
     plan = shared.plan()
+    plan_duration.save(plan)
     warnings = [*rules.lint(plan), *_changed_methods(plan, shared)]
     without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
     printing.result(Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms)), shared.output)

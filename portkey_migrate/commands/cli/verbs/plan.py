@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from portkey_migrate.commands.cli import options, printing, run_command, subjects
+from portkey_migrate.commands.cli import options, plan_duration, printing, run_command, subjects
 from portkey_migrate.commands.cli.journal_status import now_of
 from portkey_migrate.commands.report.plan import PlanOverview, PlanPreview
 
@@ -30,7 +30,9 @@ def show(shared: run_command.SharedOptions, wanted: str | None, *, detailed: boo
     """The plan of one subject needs the clusters; the list of phases needs only the files and the journal."""
     if wanted is None or wanted.startswith("phase/"):
         snapshot = run_command.trusted_snapshot(shared.state_folder)
-        page = PlanOverview.of(shared.plan(), snapshot, now_of(snapshot), wanted)
+        plan = shared.plan()
+        plan_duration.save(plan)
+        page = PlanOverview.of(plan, snapshot, now_of(snapshot), wanted)
         run_command.warn_unverified(shared.state_folder)
         printing.result(page, shared.output)
         return SOMETHING_TO_DO if detailed and page.left else 0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from portkey_migrate.commands.cli import journal_status, options, printing, run_command, subjects
+from portkey_migrate.commands.cli import journal_status, options, plan_duration, printing, run_command, subjects
 from portkey_migrate.commands.cli.lab_hints import LabHints
 from portkey_migrate.commands.report.preflight import Preflight
 
@@ -27,6 +27,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     """
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     with shared.view() as viewer:
+        plan_duration.save(viewer.plan)
         results = viewer.preflight(wanted)
         viewer.record_written(results, shared.state_folder)
         later = viewer.checks_during_move(wanted) if wanted else []

@@ -86,7 +86,7 @@ class Report(NamedTuple):
     products: str = ""  # of both clusters
     untrusted: str = ""  # why no command acts on this journal
     not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
-    seconds_left: float | None = None  # None: the journal does not say
+    seconds_left: float | None = None  # None: unknown
 
     def down(self) -> list[str]:
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""

@@ -32,52 +32,33 @@ from portkey_migrate.traffic.stand_ins.steps import is_stand_in
 _CONTINUE = " Continue?"
 
 
-class OutageLimit:
-    """When an automatic rollback has to begin, so that the app is not down for longer than the limit in the plan.
-
-    `seconds_left` runs before each wait of an outage, where every query adds downtime. So most is read once, at the start.
-    """
-
-    def __init__(self, subjects: Subjects, subject: Subject, method: Method, transition: Transition) -> None:
-        self._journal, self._clock, self._subject, self._transition = subjects.journal, subjects.ports.clock, subject, transition
-        limit = subjects.entry(subject).outage
-        self._until_rollback = seconds_until_rollback(limit, method.rollback_seconds)
-        self._switchovers = [row.n for row in self._journal.rows(transition.id) if is_switchover(row)]
-        self._down_since: datetime | None = None
-
-    def seconds_left(self) -> float | None:
-        """None: the app is not down, or its switchover was attempted."""
-        if self._down_since is None:
-            self._down_since = outages.down_since(self._journal.transitions(self._subject.id))
-        if self._down_since is None or any(self._journal.row(self._transition.id, n).attempt for n in self._switchovers):
-            return None
-        return self._until_rollback - (self._clock.now() - self._down_since).total_seconds()
-
-
-@dataclass
+@dataclass(kw_only=True)
 class MoveHooks(Hooks):
     """The hooks for one transition of a subject.
 
     They keep its runbook, ask the operator, and watch its outage limit.
     """
 
-    subjects: Subjects = field(kw_only=True)
-    subject: Subject = field(kw_only=True)
-    method: Method = field(kw_only=True)
-    transition: Transition = field(kw_only=True)
-    write_runbook: Callable[[], None] = field(kw_only=True)
-    refuse_downtime: Callable[[], None] = field(kw_only=True)  # raises an error if no downtime may begin now
-    over_limit_at_start: dict[str, bool] = field(kw_only=True)  # by subject: whether its outage was too long when this command began
+    subjects: Subjects
+    subject: Subject
+    method: Method
+    transition: Transition
+    write_runbook: Callable[[], None]
+    over_limit_at_start: dict[str, bool]  # by subject: whether its outage was too long when this command began
 
     def __post_init__(self) -> None:
         self._has_runbook = False
-        subjects = self.subjects
-        has_limit = bool(subjects.entry(self.subject).outage) and self.has_outage and self.transition.direction == "forward"
-        applies = has_limit and not subjects.switchover_attempted(self.subject)
-        self._limit = OutageLimit(subjects, self.subject, self.method, self.transition) if applies else None
+        self._down_since: datetime | None = None
+        limit, is_forward = self.subjects.entry(self.subject).outage, self.transition.direction == "forward"
+        self._has_limit = bool(limit) and self.has_outage and is_forward and not self.subjects.switchover_attempted(self.subject)
+        if not self._has_limit:
+            return
+        # These are read once, because `_seconds_left` runs before each wait of an outage, where every query adds downtime.
+        self._until_rollback = seconds_until_rollback(limit, self.method.rollback_seconds)
+        self._switchovers = [row.n for row in self.subjects.journal.rows(self.transition.id) if is_switchover(row)]
         # Decided once per command. If the limit is exceeded only later, the move is rolled back.
-        if self._limit is not None and self.subject.id not in self.over_limit_at_start:
-            left = self._limit.seconds_left()
+        if self.subject.id not in self.over_limit_at_start:
+            left = self._seconds_left()
             self.over_limit_at_start[self.subject.id] = left is not None and left <= 0
 
     def before_attempt_is_sent(self, row: Row) -> None:
@@ -85,9 +66,6 @@ class MoveHooks(Hooks):
         if not self._has_runbook or not (self.transition.direction == "back" or is_stand_in(row.item)):
             self.write_runbook()
         self._has_runbook = True
-
-    def before_confirmation(self) -> None:
-        self.refuse_downtime()
 
     def question(self, text: str) -> str:
         journal = self.subjects.journal
@@ -105,7 +83,16 @@ class MoveHooks(Hooks):
 
     def seconds_until_rollback(self) -> float | None:
         """None also if the outage was too long before the command began: the operator knows it, so the command continues without a rollback."""
-        return self._limit.seconds_left() if self._limit is not None and not self.over_limit_at_start[self.subject.id] else None
+        return self._seconds_left() if self._has_limit and not self.over_limit_at_start[self.subject.id] else None
+
+    def _seconds_left(self) -> float | None:
+        """Until a rollback has to begin that keeps to the limit in the plan. None: the app is not down, or its switchover was attempted."""
+        journal = self.subjects.journal
+        if self._down_since is None:
+            self._down_since = outages.down_since(journal.transitions(self.subject.id))
+        if self._down_since is None or any(journal.row(self.transition.id, n).attempt for n in self._switchovers):
+            return None
+        return self._until_rollback - (self.subjects.ports.clock.now() - self._down_since).total_seconds()
 
 
 #: The errors with which a step ends its transition.
@@ -187,7 +174,7 @@ class Execution:
             method=method,
             transition=transition,
             write_runbook=lambda: self.write_runbook(subject, method),
-            refuse_downtime=refuse_downtime,
+            before_confirmation=refuse_downtime,
             over_limit_at_start=self._over_limit,
         )
         say = self.say

@@ -32,12 +32,10 @@ class Hooks:
 
     stopping: Callable[[], bool] = lambda: False
     has_outage: bool = False  # the steps after the operator's confirmation take the app down
+    before_confirmation: Callable[[], None] = lambda: None  # before the operator is asked; raises an error if the move may no longer begin
 
     def before_attempt_is_sent(self, row: Row) -> None:
         """Called after the attempt is written to disk and before its request is sent."""
-
-    def before_confirmation(self) -> None:
-        """Called before the operator is asked to confirm the switchover. Raises an error if the move may no longer begin."""
 
     def question(self, text: str) -> str:
         """A question as the operator reads it."""

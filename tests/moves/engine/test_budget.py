@@ -27,7 +27,7 @@ def hooks(down: float | None, now: datetime = NOW, late: dict[str, bool] | None 
     subject: Any = SimpleNamespace(id="app/a")
     return MoveHooks(
         lambda: False, has_outage=True, subjects=subjects, subject=subject, method=METHOD, transition=MOVE,
-        write_runbook=lambda: None, refuse_downtime=lambda: None, over_limit_at_start={} if late is None else late,
+        write_runbook=lambda: None, over_limit_at_start={} if late is None else late,
     )  # fmt: skip
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from portkey_migrate.commands.cli import task_checks
 from portkey_migrate.commands.report.diagram import state_diagram
-from portkey_migrate.moves import kinds, methods
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
 from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
 from portkey_migrate.moves.triggers.model import Model
@@ -47,14 +47,7 @@ If none does, all checks run, and each result is shown and recorded. Otherwise t
 
 def _machines(kind: str) -> Iterator[str]:
     """The usual machine of a kind, and each other one that a method or a strategy has."""
-    usual = kinds.lifecycle(kind, "")
-    others: dict[Lifecycle, list[str]] = {}
-    for method in methods.METHODS.values():
-        if method.kind == kind and (life := kinds.lifecycle(kind, method.name)) != usual:
-            others.setdefault(life, []).append(f"`{method.name}`")
-    yield f"## {kind}\n\n{_machine(kind, usual)}"
-    for life, names in others.items():
-        yield f"### With {', '.join(names)}\n\n{_machine(kind, life)}"
+    yield f"## {kind}\n\n{_machine(kind, kinds.by_name(kind).lifecycle)}"
     for name, life in kinds.by_name(kind).by_method.items():
         yield f"### With the method `{name}`\n\n{_machine(kind, life)}"
     for strategy, life in kinds.by_name(kind).by_strategy.items():

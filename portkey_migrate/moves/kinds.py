@@ -43,6 +43,7 @@ from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.model.tasks import FINISH, FREE_K3S_DISKS, ROLLING, CopiedObjects
 from portkey_migrate.core.model.ways import COPY, REBIND
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.volumes import storage_test
 from portkey_migrate.machines.talos.discovery import survey
 from portkey_migrate.moves import registry
@@ -67,12 +68,9 @@ class Kind(Generic[_Inventory]):
     has_steps: ClassVar[bool] = True  # False: its state follows from other subjects, like that of a phase
     changes_machines: ClassVar[bool] = False  # then only one subject is moved at a time, and only if the snapshots are new enough
     inventory: type[_Inventory] | None = None  # the dataclass that `discover` returns
+    lifecycle: ClassVar[Lifecycle]  # the usual state machine, which an unknown or empty method has too
     by_strategy: ClassVar[Mapping[str, Lifecycle]] = {}  # the state machines that take the place of `lifecycle` with some strategies
     by_method: ClassVar[Mapping[str, Lifecycle]] = {}  # those of methods that have the same one with each strategy
-
-    def lifecycle(self, method: str) -> Lifecycle:
-        """The states of a subject that is moved by this method. An unknown or empty method has all states of the kind."""
-        raise NotImplementedError
 
     def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
         """The subject as the plan describes it. If it was removed from the plan, it is built from `recorded` and `text`.
@@ -116,11 +114,9 @@ class Apps(Kind[AppInventory]):
 
     name = "app"
     inventory = AppInventory
+    lifecycle = ONE_BY_ONE
     by_strategy: ClassVar = {tasks.ALL_AT_ONCE: ALL_AT_ONCE}
     by_method: ClassVar = {tasks.ADOPTED: ADOPTED}
-
-    def lifecycle(self, method: str) -> Lifecycle:
-        return ONE_BY_ONE
 
     def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
         known = plan.apps.get(name)
@@ -167,9 +163,8 @@ class Nodes(Kind[NodeInventory]):
     name = NODE
     changes_machines = True
     inventory = NodeInventory
-
-    def lifecycle(self, method: str) -> Lifecycle:
-        return {NEW_NODE: NEW, STOPPED_NODE: STOPPED}.get(method, CONVERTED)
+    lifecycle = CONVERTED
+    by_method: ClassVar = {STOPPED_NODE: STOPPED, NEW_NODE: NEW}
 
     def discover(self, entry: Entry, context: Context, data: str) -> NodeInventory | None:
         """The machine as it is now. A new one has only what the plan says."""
@@ -211,7 +206,7 @@ def last_server(journal: Any) -> str:
     """
     for subject in journal.subjects():
         newest = next(reversed(journal.transitions(subject.id)), None) if subject.kind == NODE else None
-        if newest is None or (subject.state == NODES.lifecycle("").first and newest.ended is not None):
+        if newest is None or (subject.state == NODES.lifecycle.first and newest.ended is not None):
             continue
         machine = NODES.restore(newest.found)
         if machine is not None and (machine.is_last_server or newest.method == STOPPED_NODE):
@@ -236,15 +231,10 @@ class Phases(Kind[Never]):
 
     name = "phase"
     has_steps = False
-
-    def lifecycle(self, method: str) -> Lifecycle:
-        return PHASE
+    lifecycle = PHASE
 
     def depends_on_clusters(self, method: str) -> bool:
         return True
-
-
-PHASES = Phases()
 
 
 # ---- tasks ----
@@ -255,9 +245,7 @@ class Tasks(Kind[CopiedObjects]):
 
     name = "task"
     inventory = CopiedObjects
-
-    def lifecycle(self, method: str) -> Lifecycle:
-        return TASK
+    lifecycle = TASK
 
     def entry(self, plan: Plan, name: str, method: str, recorded: Mapping[str, Any], text: str) -> Entry:
         known = plan.tasks.get(name)
@@ -286,12 +274,9 @@ class Tasks(Kind[CopiedObjects]):
         return method in ("check", "run")
 
 
-TASKS = Tasks()
-
-
 # ---- all kinds ----
 
-KINDS: Mapping[str, Kind[Any]] = {kind.name: kind for kind in (APPS, NODES, PHASES, TASKS)}
+KINDS: Mapping[str, Kind[Any]] = {kind.name: kind for kind in (APPS, NODES, Phases(), Tasks())}
 
 
 def by_name(name: str) -> Kind[Inventory]:
@@ -302,21 +287,20 @@ def by_name(name: str) -> Kind[Inventory]:
 
 def lifecycle(kind: str, method: str, strategy: str = ROLLING) -> Lifecycle:
     """The states of subjects of a kind that are moved by this method."""
-    return by_name(kind).by_method.get(method) or by_name(kind).by_strategy.get(strategy) or by_name(kind).lifecycle(method)
+    return by_name(kind).by_method.get(method) or by_name(kind).by_strategy.get(strategy) or by_name(kind).lifecycle
 
 
-def typical_recipe(method: Any, entry: Entry) -> Recipe:
-    """The items with which a method (`recipes.Method`) moves a subject that has everything, without asking a cluster."""
-    recipe: Recipe = method.forward(entry, by_name(method.kind).typical(entry.name, method.guarantee.data))
-    return recipe
+def typical_recipe(method: Method, entry: Entry) -> Recipe:
+    """The items with which a method moves a subject that has everything, without asking a cluster."""
+    return method.forward(entry, by_name(method.kind).typical(entry.name, method.guarantee.data))
 
 
-def lifecycle_of(method: Any, entry: Entry) -> Lifecycle:
-    """The state machine with which a method (`recipes.Method`) moves a subject: only the states that its recipe has."""
+def lifecycle_of(method: Method, entry: Entry) -> Lifecycle:
+    """The state machine with which a method moves a subject: only the states that its recipe has."""
     return lifecycle(method.kind, method.name, method.strategy).of([*typical_recipe(method, entry)], method.outage_states)
 
 
-def entry_checks(method: Any, life: Lifecycle, state: str, context: Context | None = None) -> list[checks.CheckDefinition]:
+def entry_checks(method: Method, life: Lifecycle, state: str, context: Context | None = None) -> list[checks.CheckDefinition]:
     """The checks on the arrow to a state that apply to a method, and to the products of the clusters. Without a context: to any products.
 
     An app is checked without Talos as long as that does not exist.

@@ -24,7 +24,7 @@ from portkey_migrate.moves.methods import METHODS
 def names() -> Names:
     """The names that a plan may use: of methods, tasks, checks, kinds and states."""
     products = {role: tuple(found) for role, found in platforms.PRODUCTS.items()}
-    states = {name: kind.lifecycle("") for name, kind in kinds.KINDS.items()}
+    states = {name: kind.lifecycle for name, kind in kinds.KINDS.items()}
     return Names(
         methods=frozenset(name for name, method in METHODS.items() if method.kind == "app"),
         checks=frozenset(registry.CHECKS),

@@ -126,9 +126,8 @@ class Clusters:
     def _reset_check_results(self) -> None:
         """Resets phases and the tasks that only checked something: their results are from other clusters."""
         for subject in self.journal.subjects():
-            kind = kinds.by_name(subject.kind)
-            life = kind.lifecycle(subject.method)
-            if subject.state != life.first and kind.depends_on_clusters(subject.method):
+            life = kinds.lifecycle(subject.kind, subject.method)
+            if subject.state != life.first and kinds.by_name(subject.kind).depends_on_clusters(subject.method):
                 Reset(life, subject, life.first, self.journal).fire()
 
 

@@ -16,7 +16,7 @@ from portkey_migrate.moves import kinds
 
 REPOSITORY = Path(__file__).parents[3]
 STATES: Mapping[str, tuple[str, ...]] = {
-    **{name: kind.lifecycle("").states for name, kind in kinds.KINDS.items()},
+    **{name: kind.lifecycle.states for name, kind in kinds.KINDS.items()},
     "new-node": kinds.lifecycle("node", NEW_NODE).states,
 }
 

@@ -204,7 +204,7 @@ def test_all_checks_run_and_are_recorded_although_the_first_one_fails(harness, r
 
 def test_only_the_declaration_decides_which_checks_run(harness, ran, monkeypatch):
     first, *others = app.ONE_BY_ONE.arrows
-    monkeypatch.setattr(kinds, "ONE_BY_ONE", app.ONE_BY_ONE._replace(arrows=(first._replace(checks=("volume-is-retained",)), *others)))
+    monkeypatch.setattr(kinds.Apps, "lifecycle", app.ONE_BY_ONE._replace(arrows=(first._replace(checks=("volume-is-retained",)), *others)))
     harness.failing = {"backup-is-fresh"}
     assert harness.run(advance("prepared")).state == "prepared"
     assert ran == ["volume-is-retained"]

@@ -172,8 +172,6 @@ class Phases:
         if worst.error is not None:
             refusal = _joint_refusal(id_, outcomes)
             raise _with_other_results(refusal, lines) if refusal else _with_other_results(worst.error, lines, outcomes)
-        if worst.exit:
-            return Outcome(id_, self._state(id_), worst.exit, tuple(lines))
         left = [self.subjects.find(item.subject) for item in items_to_go(todo, self.subjects.reached)]
         if not left:
             return None

@@ -53,7 +53,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     subject = subjects.find(id_)
     method, life, entry = subjects.method(subject), subjects.lifecycle(subject), subjects.entry(subject)
     context = subjects.context(subject)
-    context.key = context.key or "pm-next"
+    context.key = "pm-next"
     lines: list[Line] = []
     down = False
     for state, items in method.forward(entry, context.subject_inventory).items():

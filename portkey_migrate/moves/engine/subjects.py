@@ -65,7 +65,7 @@ class Subjects:
             known = self.journal.subject(id_)
         except KeyError:
             raise Usage(f"{id_} is neither in the plan nor in the journal", hint="migrate status") from None
-        return replace(known, method=self.recorded_method(known) or self.plan.method_of(id_) or known.method, strategy=self._strategy(known))
+        return replace(known, method=self.recorded_method(known) or self.plan.method_of(id_) or known.method, strategy=self.strategy(known))
 
     def recorded_method(self, subject: Subject) -> str:
         """The method that the subject was begun with. "" if it was not begun."""
@@ -74,9 +74,8 @@ class Subjects:
 
     def strategy(self, subject: Subject) -> str:
         """The effective strategy, also of a subject that does not come from `find`."""
-        return subject.strategy or self._strategy(subject)
-
-    def _strategy(self, subject: Subject) -> str:
+        if subject.strategy:
+            return subject.strategy
         return self.journal.transitions(subject.id)[-1].strategy if self.recorded_method(subject) else self.plan.strategy_of(subject.id)
 
     def method(self, subject: Subject) -> Method:

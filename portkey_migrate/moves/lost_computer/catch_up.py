@@ -23,7 +23,7 @@ from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL
-from portkey_migrate.core.errors import MigrateError, NotRestored, NotServed, Unreachable
+from portkey_migrate.core.errors import NotRestored, NotServed, Unreachable
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Ref, Side
 from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER, LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult, skip, warn
@@ -38,6 +38,7 @@ from portkey_migrate.moves.engine.execution import Execution
 from portkey_migrate.moves.lost_computer.write_ahead import Ahead, items_ahead
 from portkey_migrate.moves.rollback.copies_back import copy_back
 from portkey_migrate.moves.rollback.without_talos import is_postponed
+from portkey_migrate.moves.triggers.forward import never_fails
 from portkey_migrate.moves.triggers.restored import RecordAdvance, RecordRollback, without_copy_back_steps
 
 # ---- which side has the newest data ----
@@ -352,7 +353,7 @@ class CatchUp:
         for state in states:
             subject, has_ended = self._subjects.find(self.id_), state != states[-1]
             record_rows = partial(self._record_rows, is_resumed=not has_ended and not rolls_back)
-            RecordAdvance(self._subjects.lifecycle(subject), subject, state, self.execution, _never_fails, state, record_rows, has_ended).fire()
+            RecordAdvance(self._subjects.lifecycle(subject), subject, state, self.execution, never_fails, state, record_rows, has_ended).fire()
         self._journal.flush()
 
     def _record_rows(self, transition: Transition, *, is_resumed: bool) -> None:
@@ -416,7 +417,7 @@ class CatchUp:
                 return
         why = "the restored journal has found an unfinished move or rollback"
         life = self._subjects.lifecycle(subject)
-        back = RecordRollback(life, subject, life.rollback_state, self.execution, _never_fails, why, k3s_has_the_data=side == "source")
+        back = RecordRollback(life, subject, life.rollback_state, self.execution, never_fails, why, k3s_has_the_data=side == "source")
         back.fire()
         self._record_copies_back(back.transition)
         self._begin_downtime(back.transition, since_forecast=False)
@@ -444,7 +445,3 @@ class CatchUp:
 
 def _id_of(key: str) -> int:
     return int(key.rpartition("-")[2])
-
-
-def _never_fails(*arguments: object) -> NoReturn:
-    raise MigrateError("a step has failed in a transition that sends none")

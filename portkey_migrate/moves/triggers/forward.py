@@ -231,9 +231,14 @@ class Resume(_Forward):
 
 def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, to_state: str) -> None:
     """Refuses a transition that begins an outage outside of the window. Never during an outage, and never for a rollback."""
-    _refuse_outage_without_question(subjects, subject, method, to_state)
-    if to_state not in method.outage_states[:1] or (method.outage_task and subjects.others_have_stopped(subject)):
+    if to_state not in method.outage_states[:1]:
         return
+    if method.outage_task:  # the app stays down until all others have moved, so the operator has to agree first
+        task = subjects.find(method.outage_task)
+        if task.state == subjects.full_lifecycle(task).first:
+            raise Refused(f"{subject.id} stops together with all other apps, and {task.id} asks before that", hint=f"migrate advance {task.id}")
+        if subjects.others_have_stopped(subject):
+            return
     _refuse_removed(subjects, subject)
     window, timezone = subjects.entry(subject).window, subjects.plan.timezone
     when = next_opening(window, timezone, subjects.ports.clock.now()) if window else None
@@ -243,15 +248,6 @@ def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, 
             hint=f"migrate advance {subject.id}",
             opens=when,
         )
-
-
-def _refuse_outage_without_question(subjects: Subjects, subject: Subject, method: Method, to_state: str) -> None:
-    """Refuses to stop an app that stays down until all others have moved, before the operator has agreed to that."""
-    if not method.outage_task or to_state not in method.outage_states[:1]:
-        return
-    task = subjects.find(method.outage_task)
-    if task.state == subjects.full_lifecycle(task).first:
-        raise Refused(f"{subject.id} stops together with all other apps, and {task.id} asks before that", hint=f"migrate advance {task.id}")
 
 
 def _refuse_removed(subjects: Subjects, subject: Subject) -> None:
@@ -274,13 +270,12 @@ def rules_ahead(subjects: Subjects, subject: Subject) -> dict[str, MigrateError 
     """The refusal of each rule by its name, or None if it passes. Without the rules about questions, which depend on how `advance` is called."""
     life = subjects.lifecycle(subject)
     arrow = life.arrow(ADVANCE, subject.state, life.next(subject.state) or subject.state)
-    if arrow is None:
+    if arrow is None or subjects.journal.open_transition(subject.id) is not None:  # an interrupted transition has passed them
         return {}
-    is_interrupted = subjects.journal.open_transition(subject.id) is not None
     execution = Execution(subjects, lambda _: None, lambda: False)
-    model = Advance(life, subject, arrow.dest, execution, _raise, arrow.dest)
+    model = Advance(life, subject, arrow.dest, execution, never_fails, arrow.dest)
     results: dict[str, MigrateError | None] = {}
-    for name in arrow.rules if not is_interrupted else ():  # an interrupted transition has passed them
+    for name in arrow.rules:
         rule, _ = model.rules[name]
         if not rule.asks:
             model.run_rule(name)
@@ -288,5 +283,5 @@ def rules_ahead(subjects: Subjects, subject: Subject) -> dict[str, MigrateError 
     return results
 
 
-def _raise(transition: Transition, subject: Subject, error: MigrateError) -> NoReturn:
-    raise error
+def never_fails(*arguments: object) -> NoReturn:
+    raise MigrateError("a step has failed in a transition that sends none")

@@ -19,13 +19,11 @@ class StopVm(PowerOff):
     """Shuts a VM down, and cuts its power if that takes too long: its system may be the reason for the restore."""
 
     kind = "stop-vm"
+    outcome = "is off"
     undoes_nothing = True
 
     def sent_only(self, context: Context) -> Fields:
         return {"force": True}
-
-    def _result(self, change: Change, observed: Observation) -> str:
-        return f"VM {self.vm} is off"
 
 
 class RestoreVm(VmStep):
@@ -55,15 +53,13 @@ class StartRestoredVm(PowerOn):
     """Starts a restored VM. The next one starts only if these servers have elected a leader, or are too few (facts/etcd#restored-members)."""
 
     kind = "start-restored-vm"
+    outcome = "runs"
     timeout = 1200.0
     may_have_quorum: bool = False  # it is not the first one
     nodes: tuple[str, ...] = ()  # of the last one: all that were restored
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return ()
-
-    def _result(self, change: Change, observed: Observation) -> str:
-        return f"VM {self.vm} runs"
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)

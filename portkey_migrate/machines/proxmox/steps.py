@@ -25,6 +25,8 @@ SYSTEM = "proxmox"
 #: Errors of a Proxmox task if an earlier request of `migrate` was successful.
 _OWN_REQUEST_ERRORS = ("already running", "not running", "already exists", "checksum mismatch")
 _EMPTY_DRIVE = "none,media=cdrom"
+#: With agent=1 but without the agent, Proxmox waits for it at each shutdown.
+_HARDWARE = {"config.agent": "0", "config.balloon": "0", "config.cpu": "host", "config.scsihw": "virtio-scsi-pci"}
 
 
 class VmStep(Step):
@@ -33,6 +35,7 @@ class VmStep(Step):
     name_format = "{kind}:{vm}"
     timeout = 180.0
     object_kind: ClassVar[str] = "VMConfig"
+    outcome: ClassVar[str] = "is changed"  # what its result says about the VM
     vm: int
 
     def ref(self, context: Context) -> Ref:
@@ -45,14 +48,11 @@ class VmStep(Step):
             return not_yet(f"VM {self.vm}: the Proxmox task is running", watch=watch, waits_for=ends, vm=self.vm)
         observed = self.observe(change.ref, context, attempted=True)
         if change.compare(observed) == "after":
-            return ok(self._result(change, observed), vm=self.vm)
+            return ok(f"VM {self.vm} {self.outcome}", vm=self.vm)
         error = str(task.get("exitstatus", "")) if task else ""
         if error and not is_success(error) and not any(own in error for own in _OWN_REQUEST_ERRORS):
             return block(f"VM {self.vm}: {error}", f"qm config {shell_word(self.vm)}", vm=self.vm, exitstatus=error)
         return not_yet(f"VM {self.vm} is not changed yet", watch=watch, waits_for=ends, vm=self.vm)
-
-    def _result(self, change: Change, observed: Observation) -> str:
-        return f"VM {self.vm} is changed"
 
 
 # ---- power ----
@@ -227,7 +227,7 @@ class ConfigureForTalos(VmStep):
         disk = next((key for key, drive in drives(config).items() if (drive["serial"] or "").startswith("pm-")), system_disk(config))
         devices = [device for device in (disk, _cd_drive(config)) if device]
         legacy = {"config.bootdisk": None} if "bootdisk" in config else {}  # Proxmox removes it when it gets a boot order
-        return {**_hardware(), "config.boot": _order(devices), **_network(context, config), **legacy}
+        return {**_HARDWARE, "config.boot": _order(devices), **_network(context, config), **legacy}
 
 
 class CreateVm(VmStep):
@@ -255,7 +255,7 @@ class CreateVm(VmStep):
             "config.ide0": f"{settings.storage}:cloudinit",
             "config.boot": _order(["scsi0", "ide2"]),
         }
-        return {**_hardware(), **hardware, **devices, **_network(context, {}), "config.onboot": 1}
+        return {**_HARDWARE, **hardware, **devices, **_network(context, {}), "config.onboot": 1}
 
 
 def prepare_for_talos(vm: int) -> list[Step]:
@@ -310,11 +310,6 @@ def _order(devices: list[str]) -> str | None:
 def _cd_drive(config: Mapping[str, str]) -> str:
     """The key of the CD drive, which is not the cloud-init drive; "" if there is none."""
     return next((key for key, drive in sorted(drives(config).items()) if "media=cdrom" in config[key] and not drive["cloudinit"]), "")
-
-
-def _hardware() -> Fields:
-    # With agent=1 but without the agent, Proxmox waits for it at each shutdown.
-    return {"config.agent": "0", "config.balloon": "0", "config.cpu": "host", "config.scsihw": "virtio-scsi-pci"}
 
 
 def _network(context: Context, config: Mapping[str, str]) -> Fields:

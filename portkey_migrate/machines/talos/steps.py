@@ -159,6 +159,7 @@ class FetchKubeconfig(TalosStep):
 
     kind = "talos-kubeconfig"
     name_format = "fetch-kubeconfig"
+    undoes_nothing = False
     stays = False
 
     def ref(self, context: Context) -> Ref:
@@ -166,9 +167,6 @@ class FetchKubeconfig(TalosStep):
 
     def sent_only(self, context: Context) -> Fields:
         return {"address": first_control_plane(context).namespace}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return (change.inverse,)
 
 
 class Pins(Protocol):
@@ -186,6 +184,7 @@ class PinTarget(TalosStep):
 
     kind = "pin-target"
     name_format = "pin-target"
+    undoes_nothing = False
     stays = False
 
     def ref(self, context: Context) -> Ref:
@@ -197,9 +196,6 @@ class PinTarget(TalosStep):
 
     def sent_only(self, context: Context) -> Fields:
         return {key: value for key, value in pins_of(context).created().items() if key not in ("uid", "ca")}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return (change.inverse,)
 
 
 class LeaveEtcd(TalosStep):

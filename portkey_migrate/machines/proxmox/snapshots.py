@@ -151,11 +151,11 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(newest) - len(missing), "threshold": len(newest), "cluster": "proxmox"}
     oldest = min((made for made in newest.values() if made is not None), default=None)
     values["oldest"] = oldest.isoformat() if oldest else None  # as text for `-o json`; screens compute the current age from it
-    if possible := [name for name in missing if proxmox_of(context).can_snapshot(_vm(context, name))]:
+    if possible := [name for name in missing if proxmox_of(context).can_snapshot(context.plan.vms[name])]:
         return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
     if missing:
         why = f"the storage of {', '.join(_named(context, name) for name in missing)} cannot take snapshots; make a backup instead"
-        return warn(why, shell_line(["vzdump", *(_vm(context, name) for name in missing)]), **values)
+        return warn(why, shell_line(["vzdump", *(context.plan.vms[name] for name in missing)]), **values)
     return ok(f"{len(newest)} of {len(newest)} VMs have a snapshot", **values)
 
 
@@ -175,12 +175,8 @@ def vm_snapshot_is_fresh(context: Context) -> CheckResult:
     return ok(f"the oldest snapshot is {values['value']} old (limit {_hours(LIMIT)})", **values)
 
 
-def _vm(context: Context, machine: str) -> int:
-    return context.plan.vms[machine]
-
-
 def _named(context: Context, machine: str) -> str:
-    return f"{machine} (VM {_vm(context, machine)})"
+    return f"{machine} (VM {context.plan.vms[machine]})"
 
 
 def _hours(age: timedelta) -> str:

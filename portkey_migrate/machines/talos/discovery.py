@@ -15,7 +15,7 @@ from portkey_migrate.apps.nodes.k3s_servers import labels_of
 from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
-from portkey_migrate.core.model import AppInventory, Node, NodeInventory, Plan, Ref
+from portkey_migrate.core.model import AppInventory, Node, NodeInventory, Ref
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s import hardware
@@ -68,7 +68,7 @@ def survey(context: Context, node: Node, address: str) -> Hardware:
     except (Unreachable, Usage, Blocked) as error:
         return Hardware(unread=": ".join(filter(None, (error.what, error.why))))
     if not node.vm:
-        kept = [*_kept_folders(context, context.plan, node)]
+        kept = [*_kept_folders(context, node)]
         found = replace(found, disks=tuple(replace(disk, is_kept=any(mount in kept for mount in disk.mounts)) for disk in found.disks))
         with suppress(Blocked):
             disks = install_disk.chosen(found, node, install_disk.own_install(node, context.plan.home))
@@ -76,9 +76,9 @@ def survey(context: Context, node: Node, address: str) -> Hardware:
     return found
 
 
-def _kept_folders(context: Context, plan: Plan, node: Node) -> Iterator[str]:
+def _kept_folders(context: Context, node: Node) -> Iterator[str]:
     """The mount points of the data disks of a machine."""
-    for app in (app for app in plan.apps.values() if app.keeps_disks):
+    for app in (app for app in context.plan.apps.values() if app.keeps_disks):
         with suppress(Blocked):  # a refused app does not move, so `node-disk-has-no-data` keeps its machine
             if isinstance(inventory := context.migration.expected(f"app/{app.name}"), AppInventory):
                 yield from (disk.mount for disk in inventory.disks if disk.node == node.name)
@@ -154,10 +154,9 @@ def talosctl_line(context: Context, address: str, *words: str) -> str:
 
 def control_planes(context: Context) -> list[Ref]:
     """The etcd of each control plane on which Talos is installed, in the order of the plan."""
-    nodes = context.plan.nodes.values()
     return [
         Ref("talos", "Etcd", address_of(context, node), node.name)
-        for node in nodes
+        for node in context.plan.nodes.values()
         if node.becomes == CONTROL_PLANE and context.migration.reached(f"node/{node.name}", "installed")
     ]
 

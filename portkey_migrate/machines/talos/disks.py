@@ -109,7 +109,7 @@ def disk_sizes(context: Context, plan: Plan) -> dict[str, float]:
     """The size of the disk of each machine that Talos has or gets; 0: it is not known."""
     joined = context.list("target", "Node") if context.has_target else ()
     disks = {node["metadata"]["name"]: quantity(value_at(node, "status.capacity.ephemeral-storage")) for node in joined}
-    read = {} if all(node.vm for node in plan.nodes.values()) else {node.name: hardware for node, _, hardware in k3s_machines(context, plan)}
+    read = {} if all(node.vm for node in plan.nodes.values()) else {node.name: hardware for node, _, hardware in k3s_machines(context)}
     for name, node in plan.nodes.items():
         erased = (read.get(name) or hardware_of(context, node)).erased_disks
         disks[name] = node.machine.disk * GIB if node.vm else min((disk.size for disk in erased), default=disks.get(name, 0))

@@ -45,7 +45,7 @@ _NAME_A_TIME_SERVER = (
 def each_machine(context: Context, judge: Callable[[Plan, Node, str, Hardware], Iterator[CheckResult]]) -> CheckResult:
     """The worst of the results that `judge` yields for the plan, a node, its address and its hardware."""
     results: list[CheckResult] = []
-    for node, address, hardware in _machines(context, context.plan):
+    for node, address, hardware in _machines(context):
         if hardware.unread:
             results.append(unknown(hardware.unread, "migrate doctor"))
         else:
@@ -53,25 +53,25 @@ def each_machine(context: Context, judge: Callable[[Plan, Node, str, Hardware], 
     return worst_of(results, skip("no machine of K3s was read"))
 
 
-def _machines(context: Context, plan: Plan) -> Iterator[tuple[Node, str, Hardware]]:
+def _machines(context: Context) -> Iterator[tuple[Node, str, Hardware]]:
     if context.node is None:
-        yield from k3s_machines(context, plan)
+        yield from k3s_machines(context)
     elif context.machine is not None and context.machine.hardware is not None:
         yield context.node, context.machine.address, context.machine.hardware
 
 
-def k3s_machines(context: Context, plan: Plan) -> Iterator[tuple[Node, str, Hardware]]:
+def k3s_machines(context: Context) -> Iterator[tuple[Node, str, Hardware]]:
     for found in context.list("source", "Node"):
-        node, address = plan.nodes.get(found["metadata"]["name"]), k3s_servers.address_of(found)
+        node, address = context.plan.nodes.get(found["metadata"]["name"]), k3s_servers.address_of(found)
         if node is not None and node.new is None:
             yield node, address, context.remembered(f"hardware of {node.name}", partial(survey, context, node, address))
 
 
-def addresses_of_k3s(context: Context, plan: Plan) -> set[str]:
+def addresses_of_k3s(context: Context) -> set[str]:
     """The names and addresses of the machines that are converted, and the addresses of Services."""
-    nodes = [k3s_servers.address_of(found) for found in context.list("source", "Node") if found["metadata"]["name"] in plan.nodes]
+    nodes = [k3s_servers.address_of(found) for found in context.list("source", "Node") if found["metadata"]["name"] in context.plan.nodes]
     ingresses = (ingress for service in context.list("source", "Service") for ingress in value_at(service, "status.loadBalancer.ingress") or ())
-    return {*plan.nodes, *nodes, *(ingress.get("ip") for ingress in ingresses)}
+    return {*context.plan.nodes, *nodes, *(ingress.get("ip") for ingress in ingresses)}
 
 
 @check(
@@ -152,7 +152,7 @@ def _time_servers(context: Context, plan: Plan, node: Node, hardware: Hardware) 
         return
     if node.config:
         yield from [warn(f"{node.config} lacks the time servers of {node.name}: {servers}", "add a TimeSyncConfig to it")] if servers else ()
-    elif servers and addresses_of_k3s(context, plan).issuperset(hardware.time_servers):
+    elif servers and addresses_of_k3s(context).issuperset(hardware.time_servers):
         yield block(f"{node.name} gets the time only from {servers}, which ends with K3s", _NAME_A_TIME_SERVER)
     elif not servers or not hardware.is_synchronized:
         asked = ", ".join([*hardware.time_servers, "time.cloudflare.com"])
@@ -164,7 +164,7 @@ def _time_servers(context: Context, plan: Plan, node: Node, hardware: Hardware) 
 def _name_server(context: Context, plan: Plan, node: Node, address: str) -> Iterator[CheckResult]:
     """Talos needs it to download its images."""
     server = node.machine.nameserver
-    if server and server in addresses_of_k3s(context, plan):
+    if server and server in addresses_of_k3s(context):
         is_stopped = plan.all_at_once is not None or server == address or (context.machine is not None and context.machine.is_last_server)
         yield (block if is_stopped else warn)(
             f"the name server {server} is on K3s, and Talos cannot download its images while that is stopped",
@@ -295,7 +295,7 @@ def talos_gets_the_registries(context: Context) -> CheckResult:
                     fix = f"add it to a file in `patches` of the plan (docs/machines.md#registries), or remove from {file} what no image needs"
                     yield block(f"{node.name} needs a {kind} named {name}", fix)
             for name in asked:
-                if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context, plan)):
+                if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):
                     yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while that is stopped")
         yield ok(f"Talos lacks nothing of {file}")
 

@@ -268,13 +268,13 @@ def task_of(plan: Plan) -> str:
     return next((task.name for task in plan.tasks.values() if task.method == BOOTSTRAP), "")
 
 
-def has_lost_all_machines(plan: Plan, context: Context) -> bool:
+def has_lost_all_machines(context: Context) -> bool:
     """Whether the plan has created the target, and no machine has Talos any more."""
-    task = task_of(plan)
+    task = task_of(context.plan)
     return (
         bool(task)
         and context.migration.reached(f"task/{task}", "done")
-        and not any(context.migration.reached(f"node/{node}", "installed") for node in plan.nodes)
+        and not any(context.migration.reached(f"node/{node}", "installed") for node in context.plan.nodes)
     )
 
 

@@ -73,6 +73,7 @@ class Transitions:
         subject = self.subjects.find(id_)
         life = self.subjects.lifecycle(subject)
         self._report_changed_method(subject)
+        self._report_shorter_soak(subject)
         self._refuse_invalid_goal(subject, to)
         open_ = self.subjects.journal.open_transition(id_)
         if open_ is not None and open_.direction == "back":
@@ -105,6 +106,15 @@ class Transitions:
         planned = method_text(plan.method_of(subject.id), plan.strategy_of(subject.id))
         if planned not in ("", recorded) and subject.method != ADOPTED:
             self.say({"event": "method", "subject": subject.id, "in_plan": planned, "recorded": recorded})
+
+    def _report_shorter_soak(self, subject: Subject) -> None:
+        """The end of a soak is recorded when it begins. An app cannot move again by itself if all have moved at once."""
+        entry, since, until = self.subjects.plan.entry(subject.id), subject.since, subject.soak_until
+        if entry and since and until and self.subjects.soaks(subject) and entry.soak + 1 < (until - since).total_seconds():
+            text = f"The plan now has a shorter soak for {subject.id}, but a soak that has begun keeps its end."
+            if not self.subjects.method(subject).outage_task:
+                text += f" To commit earlier, roll the app back and move it again: migrate rollback {subject.id}"
+            self.say({"event": "note", "text": text})
 
     def _refuse_invalid_goal(self, subject: Subject, to: str | None) -> None:
         """Refuses a `--to` that is not a gate of the subject."""

@@ -227,6 +227,20 @@ def notes_of(harness, command):
     return [event["text"] for event in events if event["event"] == "note"]
 
 
+def test_shorter_soak_is_reported_and_applies_to_the_next_move(harness, ran):
+    harness.plan = replace(PLAN, apps={"x": replace(APP, soak=3600.0)})
+    harness.run(advance("protected"))
+    usual = notes_of(harness, advance("committed"))
+    harness.plan = replace(PLAN, apps={"x": replace(APP, soak=0.0)})
+    note = (
+        "The plan now has a shorter soak for app/x, but a soak that has begun keeps its end. "
+        "To commit earlier, roll the app back and move it again: migrate rollback app/x"
+    )
+    assert notes_of(harness, advance("committed")) == [note, *usual]
+    assert harness.run(rollback("prepared")).state == "prepared"
+    assert harness.run(advance("committed")).state == "committed"
+
+
 def test_guards_that_are_left_out_after_a_refusal_are_named(harness, ran):
     harness.plan = replace(PLAN, apps={"x": APP, "y": replace(APP, name="y", needs=(Need("app/x", "prepared"),))})
     assert notes_of(harness, lambda engine: engine.advance("app/y")) == [

@@ -16,7 +16,7 @@ from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, Ma
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.order import SOAK, nodes_named_by_apps, search_for, with_other_names
+from portkey_migrate.commands.inspection.order import SOAK, at_once, nodes_named_by_apps, search_for, with_other_names
 from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
 from portkey_migrate.core.cluster.names import CEPH_RBD
 from portkey_migrate.core.model import value_at
@@ -107,7 +107,7 @@ class Home:
         machines = {machine.name: machine.vm for machine in self.machines if self.converts_machines}
         search = search_for(self.assignment, self.apps, self.proposals, machines)
         if machines:
-            return search.without_counting() if self.all_at_once else with_other_names(search)
+            return at_once(search) if self.all_at_once else with_other_names(search)
         there = [node["metadata"]["name"] for node in self.target.all("Node")] if self.target is not None else []
         return search.without_counting()._replace(node_names={node: there for node in nodes_named_by_apps(search.needs) if node not in there})
 

@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import pairwise
+from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.core.model import App, Cluster, Node, Plan
+from portkey_migrate.core.model.plan import AllAtOnce
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.data.discovery import pod_specs
 from portkey_migrate.moves.order.needs import Needs
@@ -40,7 +44,8 @@ def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapp
         app.name: App(app.name, methods[app.name], (), 0, SOAK, installed=app.installed, while_stopped={"talos": ""} if app.carries_device else {})
         for app in apps
     }
-    nodes = {name: Node(name, vm, "worker") for name, vm in machines.items()}
+    servers = {node["metadata"]["name"] for node in assignment.index.list("source", "Node") if is_server(node)}
+    nodes = {name: Node(name, vm, "controlplane" if name in servers else "worker") for name, vm in machines.items()}
     needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""))
     gigabytes = {name: sum(pod.requests["memory"] for pod in app.on_k3s) // GIB for name, app in needs.apps.items()}
     small = sorted(by_risk, key=lambda name: (gigabytes[name], name not in simple))
@@ -57,8 +62,17 @@ def with_other_names(search: Search) -> Order:
     """If apps name machines that leave K3s only after them, an order may work in which another machine stands for those."""
     order = search.order()
     late = [node for node in nodes_named_by_apps(search.needs) if order.obstacle and node in order.waves[-1].machines]
-    for other in (machine for machine in order.machines if late and machine not in late):
-        plan = replace(search.needs.plan, node_names=dict.fromkeys(late, other))
-        if not (found := replace(search, needs=replace(search.needs, plan=plan)).order()).obstacle:
-            return found._replace(node_names={node: [other, node] for node in late})
+    to_one = (dict.fromkeys(late, other) for other in order.machines if other not in late)
+    to_previous = {node: previous for previous, node in pairwise(order.machines) if node in late}
+    for names in (*to_one, to_previous) if late else ():
+        if not (found := _with_plan(search, node_names=names).order()).obstacle:
+            return found._replace(node_names={node: [other, node] for node, other in names.items()})
     return order
+
+
+def at_once(search: Search) -> Order:
+    return _with_plan(search, all_at_once=AllAtOnce(0, "")).at_once()
+
+
+def _with_plan(search: Search, **changes: Any) -> Search:
+    return replace(search, needs=replace(search.needs, plan=replace(search.needs.plan, **changes)))

@@ -102,8 +102,7 @@ def init(
     remembered = connections.settings.path if connections.settings.remember(contexts) else ""
     undecided, faults = _faults(folder)
     result = Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
-    waves = sum(bool(wave.apps) for wave in home.order.waves)
-    return result._replace(seconds=SOAK * (min(waves, 1) if all_at_once else waves))
+    return result._replace(seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves))
 
 
 def write_example(folder: Path, *, all_at_once: bool = False) -> Result:

@@ -10,13 +10,15 @@ from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.apps.nodes.devices import has_portable_device
+from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE as ROLE
 from portkey_migrate.apps.nodes.k3s_servers import is_server, own_taints
 from portkey_migrate.apps.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
 from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME, kept_taints, labels_on_talos, renamed
+from portkey_migrate.apps.nodes.on_talos import HOSTNAME, kept_taints, labels_on_talos, named_nodes, renamed
 from portkey_migrate.apps.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
 from portkey_migrate.apps.workloads.members import read_workloads
-from portkey_migrate.core.cluster.context import is_finished
+from portkey_migrate.core.cluster.context import is_finished, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import has_to_move
 from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
@@ -84,9 +86,13 @@ class Needs:
         return frozenset(name for name, node in self._k3s_nodes.items() if is_server(node))
 
     @cached_property
+    def not_ready(self) -> frozenset[str]:
+        return frozenset(name for name, node in self._k3s_nodes.items() if not is_node_ready(node))
+
+    @cached_property
     def cordoned(self) -> frozenset[str]:
         """Their room and their replicas do not count on K3s."""
-        return frozenset(name for name, node in self._k3s_nodes.items() if value_at(node, "spec.unschedulable"))
+        return self.not_ready | {name for name, node in self._k3s_nodes.items() if value_at(node, "spec.unschedulable")}
 
     @cached_property
     def _talos_nodes(self) -> Mapping[str, Object]:
@@ -97,6 +103,8 @@ class Needs:
         """A converted machine keeps its labels, taints and devices."""
         node = self._k3s_nodes.get(machine.name) or {"metadata": {"labels": {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}}}
         labels, offers = labels_on_talos(node, machine.name), {**(value_at(node, "status.allocatable") or {}), "pods": _MAX_PODS}
+        labels.pop(ROLE, None)
+        labels |= {ROLE: ""} if machine.becomes == "controlplane" else {}
         if machine.new is not None:
             offers |= {"cpu": machine.new["cpu"], "memory": machine.new["memory"] * MIB}
         for document in documents_of(machine, self.plan):
@@ -167,9 +175,11 @@ class Needs:
         deployers = self.assignment.apps[app].deployed_by if self.plan.target.products.get("gitops") != "none" else ()
         return all(key.kind.startswith("HelmChart") for key in deployers)
 
-    def _machines_for(self, app: str, pod: Object) -> frozenset[str]:
-        names = self.plan.node_names
-        return _allowed(renamed("Pod", pod, names) if names and self.can_rename(app) else pod, self._talos_nodes.items())
+    def _for_talos(self, app: str, workload: ObjectKey, pod: Object) -> Object:
+        """Each running Pod has a `nodeName`. Only that of its template binds it."""
+        name = next((pods.spec.get("nodeName") for pods in self.assignment.pods_of(workload)), None)
+        pod = {**pod, "spec": {**pod["spec"], "nodeName": None, **({"nodeSelector": {HOSTNAME: name}} if name else {})}}
+        return renamed("Pod", pod, self.plan.node_names) if self.plan.node_names and self.can_rename(app) else pod
 
     @cached_property
     def others(self) -> AppNeeds:
@@ -218,16 +228,18 @@ class Needs:
         on_disks = [found for found in data if ways.way_of_folder(found.name, app.volumes) == ways.DISK]
         for workload in self.assignment.apps[app.name].workloads:
             pods = self._pods_of(workload)
-            for pod in pods or self._templates(workload):
+            for pod in (self._for_talos(app.name, workload, pod) for pod in pods or self._templates(workload)):
                 mounted = [*(f"{workload.namespace}/{claim}" for claim in claims_of(pod)), *data_folders(pod["spec"])]
                 requests = {**(requests_of(pod) if pods else {}), DISK: sum(sizes.pop(name, 0.0) for name in mounted)}
                 with_disks = (machine for found in on_disks if found.name in mounted for machine in found.machines)
+                machines = _allowed(pod, self._talos_nodes.items())
                 if gets_disks := [{name} for old in with_disks if (name := old if self.plan.all_at_once else self.plan.node_names.get(old))]:
-                    yield Pod(workload, requests, self._machines_for(app.name, pod).intersection(*gets_disks))
-                elif app.usb or app.while_stopped:  # a person brings its device to a machine, which gets the labels with it
-                    yield Pod(workload, _common(requests), frozenset(app.usb[:1] or self._talos_nodes))
+                    yield Pod(workload, requests, machines.intersection(*gets_disks))
+                elif app.usb or (app.while_stopped and has_portable_device(pod["spec"])):
+                    # A person brings its device to a machine, which gets the labels with it, but not another name.
+                    yield Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self._talos_nodes))
                 else:
-                    yield Pod(workload, requests, self._machines_for(app.name, pod), is_apart=_avoids_its_like(pod))
+                    yield Pod(workload, requests, machines, is_apart=_avoids_its_like(pod))
 
     @cached_property
     def _on_machines(self) -> Sequence[Data]:

@@ -13,7 +13,7 @@ from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.model import PhaseItem
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.plan.rules import ORDER_WORKS
-from portkey_migrate.core.text import duration
+from portkey_migrate.core.text import duration, listed
 from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
 from portkey_migrate.moves.order.needs import Needs
@@ -68,12 +68,12 @@ class _Walk:
                     except ObstacleError as obstacle:
                         what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
                         if ORDER_WORKS not in phase.accept:
-                            return block(what, obstacle.ways_out, cluster="both")
+                            return block(what, obstacle.ways_out(self._plan), cluster="both")
                         accepted = accepted or f"{phase.id} accepts that {what}"
                     self._done.add((item.subject, item.to))
                 self._now = max([self._now, *(self._soak_ends.get(item.subject, 0.0) for item in row if _includes(item, "committed"))])
             self._now += phase.soak
-        if doubts := "; ".join(filter(None, (accepted, self._two_control_planes()))):
+        if doubts := "; ".join(filter(None, (accepted, self._never_committed(), self._two_control_planes()))):
             return warn(doubts, cluster="both")
         return ok("both clusters have room at each point of the plan", cluster="both")
 
@@ -108,6 +108,13 @@ class _Walk:
 
     def _reached(self, subject: str, state: str) -> bool:
         return (subject, state) in self._done or self.reached_before(subject, state)
+
+    def _never_committed(self) -> str:
+        """If everything moves at once, no machine waits for a commit, and none leaves K3s here."""
+        converted = self.needs.k3s.keys() - self._room.k3s.free.keys()
+        with_data = (name for name, app in self.needs.apps.items() if any(data.machines & converted for data in app.data))
+        apps = [app for app in with_data if not self._reached(f"app/{app}", "committed")]
+        return f"no phase commits {listed(apps)}, so a machine with such data waits until you do" if apps else ""
 
     def _two_control_planes(self) -> str:
         joins = [*self._control_planes.values()] if not self.needs.joined else []

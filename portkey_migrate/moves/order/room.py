@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
+from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import listed
@@ -26,9 +27,13 @@ PODS, _RELAYS, _COPIES = "Pods", "relays", "copies"
 class ObstacleError(Exception):
     """Why a plan cannot go on, and what its owner can do."""
 
-    def __init__(self, what: str, ways_out: str) -> None:
+    def __init__(self, what: str, *ways_out: str) -> None:
         super().__init__(what)
-        self.what, self.ways_out = what, ways_out
+        self.what, self._ways_out = what, ways_out
+
+    def ways_out(self, plan: Plan) -> str:
+        *ways, last = (way for way in self._ways_out if way != _AT_ONCE or plan.all_at_once is None)
+        return ", ".join([*ways, f"or {last}"]) if ways else last
 
 
 @dataclass
@@ -47,7 +52,7 @@ class Cluster:
             if why := self.place(group, pod):
                 what = f"{self.name} ({listed([*self.free]) or 'no machine'}) has no room for {_described(group, pod)}: {why}"
                 more = "raise `maxPods`, set `called: false` for apps that none calls, " if "pods (" in why else ""
-                raise ObstacleError(what, f"{more}change the order, add a machine, lower the requests or replicas of apps, or {_AT_ONCE}")
+                raise ObstacleError(what, f"{more}change the order, add a machine", "lower the requests or replicas of apps", _AT_ONCE)
 
     def place(self, group: Group, pod: Pod) -> str:
         """Puts a Pod where most is free, as the scheduler does. Returns what is short, if it fits nowhere."""
@@ -127,6 +132,8 @@ class Room:
             return []
         if kept := self.kept_by(machine):
             raise self._has_data(machine, kept)
+        if machine in self.needs.not_ready:
+            raise ObstacleError(f"{machine} is not Ready", "repair it", "delete its Node and take it out of the plan")
         servers = self.needs.servers & self.k3s.free.keys()
         if self.needs.servers and not servers:
             raise ObstacleError(f"K3s has ended with its last server, and cannot drain {machine}", "convert a server last")
@@ -139,7 +146,7 @@ class Room:
                 raise ObstacleError(what, "let it run on another machine too")
             if not may_wait(group, pod):
                 what = f"K3s ({listed([*self.k3s.free])}) has no room for {_described(group, pod)}: {why}"
-                raise ObstacleError(what, f"commit more apps first, name what may be down in `accept-waiting`, add a machine, or {_AT_ONCE}")
+                raise ObstacleError(what, "commit more apps first", "name what may be down in `accept-waiting`", "add a machine", _AT_ONCE)
         return sorted({app or pod.workload.namespace for (_, app), pod, _ in waiting})
 
     def _has_data(self, machine: str, kept: Mapping[str, str]) -> ObstacleError:
@@ -186,17 +193,15 @@ class Room:
         self.talos.add((PODS, app), self.needs.apps[app].on_talos)
 
     def _lacks_machine(self, app: str, machines: Sequence[str]) -> ObstacleError:
-        other = "let another machine stand for it (`node-names`) or have its labels, change the selector of the app"
+        stand_in = ["let another machine stand for it (`node-names`)"] if self.needs.can_rename(app) else []
+        ways = [*stand_in, "give another machine the labels or the role", "change the selector of the app"]
         if not machines:
-            return ObstacleError(f"{app} needs labels, taints or devices that no machine of Talos has", other)
+            return ObstacleError(f"{app} needs labels, taints or devices that no machine of Talos has", *ways)
         what = f"{app} needs the labels or devices of {listed(machines)}"
         if all(app in self.kept_by(machine) for machine in machines):
-            return ObstacleError(f"{what}, where its own data keeps K3s", f"{other}, put its data elsewhere first, or {_AT_ONCE}")
-        if self.needs.apps[app].databases:
-            other = f"let its database run on any machine, {other}"
-        return ObstacleError(
-            f"{what}, where Talos does not run yet", f"convert that machine first unless it is the last server, {other}, or {_AT_ONCE}"
-        )
+            return ObstacleError(f"{what}, where its own data keeps K3s", *ways, "put its data elsewhere first", _AT_ONCE)
+        ways += ["let its database run on any machine"] if self.needs.apps[app].databases else []
+        return ObstacleError(f"{what}, where Talos does not run yet", "convert that machine first unless it is the last server", *ways, _AT_ONCE)
 
     def commit(self, app: str) -> None:
         self.k3s.remove((PODS, app))

@@ -86,8 +86,15 @@ class Search:
         order = self._completed(begun)
         return order._replace(obstacle=_obstacle(order, begun.room.needs if not begun.room.uncommitted else lenient))
 
+    def at_once(self) -> Order:
+        """All machines join before the first app starts. The demanding apps go first if they would find no room later."""
+        machines, needs = self.without_counting().machines, replace(self.needs, counts_claims=False)
+        choices = ([Wave(tuple(machines), tuple(apps)), Wave((), ())] for apps in (self.apps, sorted(self.apps, key=self._demands)))
+        preferred, by_demands = (Order(waves, self._control_planes(waves), {}) for waves in choices)
+        return by_demands._replace(obstacle=_obstacle(by_demands, needs)) if _obstacle(preferred, needs) else preferred
+
     def without_counting(self) -> Order:
-        """The order if the room on Talos is not known, or if everything moves at once."""
+        """The order if the room on Talos is not known."""
         return self._completed(_Begun(replace(Room.at_first(self.needs), uncommitted=frozenset()), (), {}))
 
     def furthest(self) -> _Begun:
@@ -205,12 +212,15 @@ def _apps_in_the_way(begun: _Begun) -> list[int]:
 
 
 def _obstacle(order: Order, needs: Needs) -> str:
-    room, subject = Room.at_first(needs), ""
+    """The search does not know the roles yet, and an app can select them."""
+    nodes = {name: replace(node, becomes="controlplane" if name in order.control_planes else "worker") for name, node in needs.plan.nodes.items()}
+    room, subject = Room.at_first(replace(needs, plan=replace(needs.plan, nodes=nodes))), ""
     try:
         for wave in order.waves[:-1]:
             for machine in wave.machines:
                 subject = f"node/{machine}"
-                room.leave(machine, partial(is_among, order.waiting.get(machine, ())))
+                if needs.plan.all_at_once is None:
+                    room.leave(machine, partial(is_among, order.waiting.get(machine, ())))
                 room.join(machine, is_control_plane=machine in order.control_planes)
             for app in wave.apps:
                 subject = f"app/{app}"
@@ -218,5 +228,5 @@ def _obstacle(order: Order, needs: Needs) -> str:
             for app in wave.apps:
                 room.commit(app)
     except ObstacleError as obstacle:
-        return f"No order was found that works. The plan stops at {subject}: {obstacle.what}. You can {obstacle.ways_out}."
+        return f"No order was found that works. The plan stops at {subject}: {obstacle.what}. You can {obstacle.ways_out(needs.plan)}."
     return ""

@@ -175,3 +175,49 @@ def test_first_point_at_which_a_written_order_stops_is_named(tmp_path, rows, sub
 
 def test_worker_cannot_be_the_first_machine(tmp_path):
     assert "no control plane yet" in Planned(tmp_path, *SIX).rewrite("[node: agent1]").proof().message
+
+
+def on(machine):
+    return {"nodeSelector": {HOSTNAME: machine}}
+
+
+@pytest.mark.parametrize("pods", [{"nodeName": "server"}, on("server") | {"volumes": [{"name": "stick", "hostPath": {"path": "/dev/ttyUSB0"}}]}])
+def test_name_of_a_machine_binds_an_app_also_as_node_name_or_with_a_device(tmp_path, pods):
+    planned = Planned(tmp_path, *THREE, App("lights", data_on="server", pods=pods))
+    assert (planned.plan.node_names, planned.proof().verdict) == ({"server": "small"}, "ok")
+    planned.plan.node_names.clear()
+    assert planned.proof().verdict == "block"
+
+
+def test_each_pinned_app_moves_one_machine_on_if_they_do_not_fit_together(tmp_path):
+    planned = Planned(tmp_path, *THREE, *(App(f"on-{name}", 4, data_on=name, pods=on(name)) for name in ("server", "strong")))
+    assert (planned.plan.node_names, planned.proof().passes) == ({"strong": "small", "server": "strong"}, True)
+
+
+@pytest.mark.parametrize(("operator", "works"), [("Exists", True), ("DoesNotExist", False)])
+def test_app_selects_the_role_that_a_machine_has_on_talos(tmp_path, operator, works):
+    terms = [{"matchExpressions": [{"key": "node-role.kubernetes.io/control-plane", "operator": operator}]}]
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}
+    planned = Planned(tmp_path, *THREE, App("blog", pods={"affinity": affinity}))
+    assert (planned.proof().passes, "No order was found" not in planned.written) == (works, works)
+
+
+def test_app_with_data_that_no_phase_commits_is_named(tmp_path):
+    planned = Planned(tmp_path, *THREE, App("notes", data_on="strong"))
+    assert "no phase commits notes" in planned.rewrite("[node: small, {app: notes, to: protected}, node: strong]").proof().message
+
+
+def test_machine_that_is_not_ready_is_neither_first_nor_room(tmp_path):
+    (silent,) = THREE[1].manifests()
+    silent["status"]["conditions"][0]["status"] = "Unknown"
+    planned = Planned(tmp_path / "free", THREE[0], silent, THREE[2], App("blog", 4))
+    assert (planned.order[0], "small is not Ready" in planned.proof().message) == ("strong", True)
+    planned = Planned(tmp_path / "full", replace(THREE[0], memory=2), silent, THREE[2], App("blog", 4))
+    assert "has no room for Deployment blog" in planned.rewrite("[node: strong, app: blog]").proof().message
+
+
+def test_large_apps_start_first_if_everything_moves_at_once_and_init_names_what_cannot_fit(tmp_path):
+    apps = [App(f"app{n}", memory) for n, memory in enumerate((2, 2, 2, 5, 5))]
+    assert Planned(tmp_path / "fits", *THREE, *apps, all_at_once=True).proof().verdict == "ok"
+    written = Planned(tmp_path / "full", *THREE, *apps, App("more", 3), all_at_once=True).written
+    assert ("No order was found" in written, "move everything at once" in written) == (True, False)

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.platform.product import INGRESS_CONTROLLERS
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recipes import all_at_once
@@ -73,8 +74,15 @@ def _products(found: Mapping[str, type[object]]) -> list[tuple[str, str]]:
     return [(f"`{name}`", " ".join((product.__doc__ or "").split())) for name, product in found.items()]
 
 
+def _routes(ingress_class: str) -> str:
+    if ingress_class:
+        return f"Routes move unchanged. An Ingress gets the class `{ingress_class}` if the other cluster has another controller."
+    return "The cluster has no ingress controller, or another one. Routes move unchanged, and Talos needs the same classes and Gateways."
+
+
 def page() -> str:
-    methods, products = METHODS, platforms.PRODUCTS
+    methods = METHODS
+    controllers = [(f"`{name}`", _routes(controller.ingress_class)) for name, controller in INGRESS_CONTROLLERS.items()]
     moves = [
         (f"`{method.name}`", method.kind, method.words.get("moves", ""), method.words.get("back", ""))
         for method in methods.values()
@@ -97,8 +105,8 @@ def page() -> str:
         _table("Methods", "The key `method:` of an app in `phases/apps.yaml`.", "method | kind | how it moves | a rollback", moves),
         _table("Methods for everything at once", "The same keys, in a plan with `all-at-once`.", "method | how it moves | a rollback", at_once),
         _table("Tasks", "The item `task: NAME` of a phase.", "task | what it does | a rollback", tasks),
-        _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(products["gitops"])),
-        _table("Ingress controllers", clusters.format("ingress"), "product | what happens", _products(products["ingress"])),
+        _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(platforms.GITOPS_ENGINES)),
+        _table("Ingress controllers", clusters.format("ingress"), "product | what happens", controllers),
     ]
     return "\n\n".join(parts) + "\n"
 

@@ -26,7 +26,7 @@ class _Options:
     blocks: bool = True  # False: a warning
     for_tasks: bool = False  # a task of the plan runs it
     data: tuple[str, ...] = ()  # runs only for methods with one of these guarantees; () = all
-    product: str = ""  # runs only if one of the clusters that it reads has this product, or a variant of it; "" = always
+    product: str = ""  # runs only if one of the clusters that it reads has this product; "" = always
     scenario: str = ""  # the scenario of the lab in which it must fail (`rehearse --scenario`); "": it has a `real_case` instead
     real_case: str = ""  # the test in tests/e2e in which it must fail on real programs, as `FILE::TEST`; "": none
     #: When the scenario begins: "before" `prepared`, "between" `prepared` and the downtime, or "moving" (has an effect only then).

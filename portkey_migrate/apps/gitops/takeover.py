@@ -8,9 +8,9 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 
+from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
 from portkey_migrate.apps.gitops.folder import ROOT
-from portkey_migrate.apps.platform.platforms import GITOPS_ENGINES, clusters_of
-from portkey_migrate.apps.platform.product import GitOps, chosen_name, objects_on_talos, product_named
+from portkey_migrate.apps.platform.platforms import clusters_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import MigrateError
@@ -41,7 +41,7 @@ def objects_of_task(context: Context) -> CopiedObjects:
 
 
 def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
-    engine = product_named(chosen_name(task.platforms, "target", "gitops"), "target", GITOPS_ENGINES)
+    engine = clusters_of(task.platforms)[1].gitops
     probe, release = engine.take_over([ObjectKey.parse(name) for name in found.objects] if found is not None else ())
     return {"done": [*probe, Check("git-has-the-folder"), Check("gitops-keeps-the-claims"), *release, Check("git-deploys-the-folder")]}
 

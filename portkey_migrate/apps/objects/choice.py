@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
 from portkey_migrate.apps.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
-from portkey_migrate.apps.platform.ingress import ingress_of
+from portkey_migrate.apps.platform.product import ingress_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item

@@ -10,18 +10,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from portkey_migrate.apps.gitops.argocd.engine import ArgoCd
+from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.gitops.flux.engine import Flux
-from portkey_migrate.apps.platform.ingress import INGRESS_CONTROLLERS, ingress_of
-from portkey_migrate.apps.platform.no_gitops import NoGitOps
-from portkey_migrate.apps.platform.product import DEFAULTS, GitOps, Ingress, Product, chosen_name, product_named
+from portkey_migrate.apps.platform.product import INGRESS_CONTROLLERS, Ingress, chosen_name, ingress_of, product_named
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Side
 
-GITOPS_ENGINES: Mapping[str, type[GitOps]] = {engine.name: engine for engine in (ArgoCd, Flux, NoGitOps)}
+GITOPS_ENGINES: Mapping[str, type[GitOps]] = {engine.name: engine for engine in (ArgoCd, Flux, GitOps)}
 #: All products by their role, which is their key in the plan, and by their name.
-PRODUCTS: Mapping[str, Mapping[str, type[Product]]] = {"gitops": GITOPS_ENGINES, "ingress": INGRESS_CONTROLLERS}
+PRODUCTS: Mapping[str, Mapping[str, object]] = {"gitops": GITOPS_ENGINES, "ingress": INGRESS_CONTROLLERS}
 
 
 @dataclass(frozen=True)
@@ -38,7 +37,7 @@ def clusters_of(platforms: Mapping[str, Mapping[str, str]]) -> tuple[Cluster, Cl
 
 
 def _cluster(platforms: Mapping[str, Mapping[str, str]], side: Side) -> Cluster:
-    return Cluster(product_named(chosen_name(platforms, side, "gitops"), side, GITOPS_ENGINES), ingress_of(platforms, side))
+    return Cluster(product_named(chosen_name(platforms, side, "gitops"), side, GITOPS_ENGINES)(side), ingress_of(platforms, side))
 
 
 def check_paused(*clusters: Cluster) -> list[Item]:
@@ -47,17 +46,11 @@ def check_paused(*clusters: Cluster) -> list[Item]:
 
 
 def names(platforms: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str]]:
-    """The names of each side's products, and of the products that they extend: the checks of Argo CD also run for a variant of it."""
-    out = {}
-    for side in ("source", "target"):
-        chosen = {**DEFAULTS, **platforms.get(side, {})}
-        classes = [base for role, name in chosen.items() for base in getattr(PRODUCTS.get(role, {}).get(name), "__mro__", ())]
-        out[side] = frozenset({*chosen.values(), *(vars(one)["name"] for one in classes if "name" in vars(one))})
-    return out
+    """The names of each side's products."""
+    return {side: frozenset(chosen_name(platforms, side, role) for role in PRODUCTS) for side in ("source", "target")}
 
 
 def reads(inventory: AppInventory, context: Context) -> list[PlannedCall]:
     """What the checks and steps of both clusters' products read for an app."""
     clusters = clusters_of(inventory.platforms)
-    products = [product for one in clusters for product in (one.gitops, one.ingress)]
-    return [call for product in products for call in product.reads(context)]
+    return [call for cluster in clusters for call in (*cluster.gitops.reads(context), *cluster.ingress.reads(context, cluster.gitops.side))]

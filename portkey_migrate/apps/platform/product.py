@@ -1,146 +1,42 @@
-"""What a recipe can ask of a GitOps engine and of an ingress controller."""
+"""The product that a cluster has in each role, and the ingress controllers that a plan can name."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import ClassVar, TypeVar
+from typing import TypeVar
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
-from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
-from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder
+from portkey_migrate.apps.network.route_addresses import service_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
-from portkey_migrate.core.errors import Blocked, NotServed, UnknownName
-from portkey_migrate.core.items import Item
+from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.migration import PlannedCall
-from portkey_migrate.core.model import AppInventory, Ref, Side
-from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.inventory import SharedDeployer
-from portkey_migrate.core.model.results import CheckResult, skip
+from portkey_migrate.core.model import Ref, Side
 
 #: The products of a cluster whose entry in the plan does not name them.
 DEFAULTS = {"gitops": ARGOCD, "ingress": "ingress-nginx"}
-_NO_ENGINE = "Talos has no GitOps engine"
+Product = TypeVar("Product")
 
 
 @dataclass(frozen=True)
-class Product:
-    """A product on one side. Its docstring is its description in the docs."""
-
-    name: ClassVar[str]
-    side: Side
-
-    def reads(self, context: Context) -> Iterable[PlannedCall]:
-        """What its checks and steps read."""
-        return ()
-
-
-class GitOps(Product):
-    """A GitOps engine."""
-
-    deployer_kinds: ClassVar[tuple[str, ...]] = ()  # the kinds of `AppInventory.deployed_by`
-    folder_kinds: ClassVar[tuple[str, ...]] = ()  # the kinds in Talos' own folder in Git
-
-    def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
-        """`AppInventory.objects`: what `create_app` has to copy. Raises `Blocked` if something cannot be copied."""
-        return ()
-
-    def shared_deployers(self, inventory: AppInventory, context: Context) -> tuple[SharedDeployer, ...]:
-        """`AppInventory.shared_deployers`, for an inventory that has its `objects`."""
-        return ()
-
-    def needs(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
-        """`AppInventory.gitops_needs`, for an inventory that has its `objects`."""
-        return ()
-
-    def create_app(self, inventory: AppInventory) -> list[Item]:
-        """Creates the app's objects on this cluster, without its backups."""
-        raise NotImplementedError
-
-    def create_backup(self, inventory: AppInventory) -> list[Item]:
-        """Creates the object that schedules the app's backups."""
-        raise NotImplementedError
-
-    def pause(self, inventory: AppInventory) -> list[Item]:
-        """Stops automatic changes to the app."""
-        raise NotImplementedError
-
-    def check_paused(self) -> list[Item]:
-        """Checks that nothing has reverted a pause."""
-        raise NotImplementedError
-
-    def resume(self, inventory: AppInventory) -> list[Item]:
-        """Resumes automatic changes, after a check that they would change only objects of this move."""
-        raise NotImplementedError
-
-    # ---- Talos' own folder in Git ----
-
-    def folder(self, request: FolderRequest) -> TalosFolder | None:
-        """None: this engine deploys no app of K3s from Git."""
-        return None
-
-    def take_over(self, objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]]:
-        """The items with which the root applies only the marker, and those with which it applies all.
-
-        `objects`: the root, and `TalosFolder.to_prepare`. Without any, the items are typical ones, for `migrate roles`.
-        """
-        return [], []
-
-    def progress(self, deployer: Object, /) -> CheckResult:
-        """Whether an object of the engine is applied. A failure blocks, with the engine's own words."""
-        return skip(_NO_ENGINE)
-
-    def folder_is_applied(self, context: Context) -> CheckResult:
-        """The check `git-deploys-the-folder`."""
-        return skip(_NO_ENGINE)
-
-    def has_let_go(self, context: Context) -> CheckResult:
-        """The check `git-does-not-deploy-the-app`."""
-        return skip(_NO_ENGINE)
-
-    def loose_ends(self, on_talos: ClusterObjects) -> Iterable[tuple[str, str]]:
-        """The objects of the engine that are paused or in no Git, each as the reason and the name."""
-        return ()
-
-    def read_folder(self, context: Context, *, is_live: bool = False) -> TalosFolder:
-        """The folder for the clusters as they are now. Raises `Blocked` if there is none."""
-        folder = self.folder(folder_request(context, self.folder_kinds, is_live=is_live))
-        if folder is None:
-            why = f"the plan has `gitops: {self.name}` for Talos, and that deploys no app of the plan on K3s"
-            raise Blocked("Talos needs no folder in Git", why=why, hint="migrate status")
-        return folder
-
-
-def objects_on_talos(context: Context, kinds: Iterable[str]) -> ClusterObjects:
-    """The objects of a GitOps engine. There are none before the engine is installed."""
-    manifests: list[Object] = []
-    for kind in kinds if context.has_target else ():
-        with suppress(NotServed):
-            manifests += context.list("target", kind)
-    return ClusterObjects.from_manifests(manifests)
-
-
-def folder_request(context: Context, kinds: Iterable[str], *, is_live: bool = False) -> FolderRequest:
-    """Once Talos has its root, a commit can take effect at once (`is_live`). From then on the folder has only what has moved."""
-    require_all_kinds(context)
-    on_talos, migration, apps = objects_on_talos(context, kinds), context.migration, context.plan.apps
-    is_live = is_live or any(key.name == ROOT for key in on_talos)
-    moved = {name for name in apps if migration.reached(f"app/{name}", "committed") and not migration.has_open_rollback(f"app/{name}")}
-    waiting = {name for name in apps if (is_live and name not in moved) or migration.reached(f"app/{name}", "forgotten")}
-    tasks = [task for task in context.plan.tasks.values() if not is_live or migration.reached(f"task/{task.name}", "done")]
-    return FolderRequest(read_assignment(context), on_talos, context.names("target"), installed_apps(context), waiting, tasks)
-
-
-def installed_apps(context: Context) -> set[str]:
-    return {name for name, app in context.plan.apps.items() if app.installed}
-
-
-class Ingress(Product):
+class Ingress:
     """An ingress controller. A move changes none of its routes."""
 
-    ingress_class: ClassVar[str]  # the IngressClass of its Ingresses
+    name: str
+    ingress_class: str  # the IngressClass of its Ingresses
+    reads: Callable[[Context, Side], Iterable[PlannedCall]]  # what its checks and steps read
+
+
+_CONTROLLERS = (
+    Ingress("ingress-nginx", "nginx", lambda context, side: [PlannedCall("get", service_of(context, side))]),
+    Ingress("none", "", lambda *_: ()),
+    Ingress("traefik", "traefik", lambda _, side: listing(side, "", "Service", "IngressRoute", "Middleware")),
+)
+INGRESS_CONTROLLERS = {controller.name: controller for controller in _CONTROLLERS}
+
+
+def ingress_of(platforms: Mapping[str, Mapping[str, str]], side: Side) -> Ingress:
+    return product_named(chosen_name(platforms, side, "ingress"), side, INGRESS_CONTROLLERS)
 
 
 def listing(side: Side, namespace: str, *kinds: str) -> list[PlannedCall]:
@@ -148,15 +44,12 @@ def listing(side: Side, namespace: str, *kinds: str) -> list[PlannedCall]:
     return [PlannedCall("list", Ref(side, kind, namespace, "")) for kind in kinds]
 
 
-Chosen = TypeVar("Chosen", bound=Product)
-
-
 def chosen_name(platforms: Mapping[str, Mapping[str, str]], side: str, role: str) -> str:
     """The name of the product that a cluster has in a role, which is `gitops` or `ingress`."""
     return platforms.get(side, {}).get(role, DEFAULTS[role])
 
 
-def product_named(name: str, side: Side, known: Mapping[str, type[Chosen]]) -> Chosen:
+def product_named(name: str, side: Side, known: Mapping[str, Product]) -> Product:
     if name not in known:
         raise UnknownName(f"this version does not know {name}, which the {side} cluster has")
-    return known[name](side)
+    return known[name]

@@ -47,7 +47,7 @@ class Context:
     observations: dict[str, Any] = field(default_factory=dict)  # what earlier checks observed, for comparison; kept in memory, never recorded
     node: Node | None = None
     machine: NodeInventory | None = None  # of a node, what `inventory` is of an app
-    #: side → the names of its products and of those that they extend (`platforms.names`)
+    #: side → the names of its products (`platforms.names`)
     products: Mapping[str, Collection[str]] = field(default_factory=dict)
     rollback_seconds: float = 0.0  # the part of the limit for the downtime that the method keeps for a rollback
     copies: CopiedObjects | None = None  # of a task that copies objects
@@ -126,7 +126,7 @@ class Context:
         return ""
 
     def uses(self, side: str, product: str) -> bool:
-        """Whether a cluster has this product, or a variant of it."""
+        """Whether a cluster has this product."""
         return product in self.products.get(side, ())
 
     def names(self, side: str) -> PlatformNames:

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.objects.copying import CopyObject
-from portkey_migrate.apps.platform.no_gitops import NoGitOps
 from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Observation, unflatten
@@ -23,7 +23,7 @@ def copied(clusters, *names, copy_kinds=()):
     context = clusters.context()
     context.plan = SimpleNamespace(copy_kinds=copy_kinds)
     inventory = replace(PLAIN, owned=tuple(name.replace(" ", "/speedtest/") for name in names))
-    return [name.replace("/speedtest/", " ") for name in NoGitOps("target").objects(inventory, context)]
+    return [name.replace("/speedtest/", " ") for name in GitOps("target").objects(inventory, context)]
 
 
 def test_each_object_is_copied_after_those_that_it_needs(clusters):

@@ -8,8 +8,8 @@ from typing import ClassVar
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, destination_on_talos, names_a_cluster
+from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.platform.carried import installation_of
-from portkey_migrate.apps.platform.product import installed_apps
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked

@@ -15,11 +15,11 @@ from typing import Any
 from portkey_migrate.apps.gitops.argocd import copies, root
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, is_automated, progress_of, words_of
 from portkey_migrate.apps.gitops.argocd.folder import KINDS, build
+from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
-from portkey_migrate.apps.platform.product import GitOps, chosen_name, listing
+from portkey_migrate.apps.platform.product import chosen_name, listing
 from portkey_migrate.apps.platform.shared_deployers import objects_of, others_among, resource_name, waiting_for
-from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed
@@ -252,13 +252,15 @@ class ArgoCd(GitOps):
         return tuple(shared)
 
     def create_app(self, inventory: AppInventory) -> list[Item]:
-        repositories = (CopyBackupRepository(*backup.split("/")) for backup in _copied_backups(inventory))
+        """An app without an Application is moved as without GitOps."""
         checks = _if_all_at_once("target-gitops-is-paused", inventory)
-        return [*checks, *copy_objects(inventory), *repositories, *(StagedSync(name) for name in inventory.applications)]
+        copied = copy_objects(inventory) if inventory.applications else super().create_app(inventory)
+        return [*checks, *copied, *(StagedSync(name) for name in inventory.applications)]
 
     def create_backup(self, inventory: AppInventory) -> list[Item]:
-        copies = (CopyBackupSchedule("ReplicationSource", *backup.split("/")) for backup in _copied_backups(inventory))
-        return [*copies, *_if_all_at_once("target-repository-is-its-own", inventory), *(StageBackup(name) for name in inventory.applications)]
+        if not inventory.applications:
+            return super().create_backup(inventory)
+        return [*_if_all_at_once("target-repository-is-its-own", inventory), *(StageBackup(name) for name in inventory.applications)]
 
     def pause(self, inventory: AppInventory) -> list[Item]:
         return [PauseSync(self.side, name) for name in inventory.applications]
@@ -278,11 +280,6 @@ class ArgoCd(GitOps):
 def _if_all_at_once(check: str, inventory: AppInventory) -> list[Item]:
     """Any other move has the check on an arrow. Here Talos did not exist when the entry checks ran."""
     return [Check(check)] if inventory.applications and inventory.strategy != ROLLING else []
-
-
-def _copied_backups(inventory: AppInventory) -> tuple[str, ...]:
-    """An app without an Application is moved as without GitOps."""
-    return () if inventory.applications else inventory.backups
 
 
 def _application(name: str, context: Context) -> Mapping[str, Any]:

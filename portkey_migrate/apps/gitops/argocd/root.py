@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd import folder
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, generator_of, in_git, is_automated, progress_of, rendering_of
+from portkey_migrate.apps.gitops.engine import folder_request
 from portkey_migrate.apps.gitops.folder import MARKER_FILE, ROOT
-from portkey_migrate.apps.platform.product import folder_request
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked

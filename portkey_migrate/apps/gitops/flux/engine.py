@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
 from portkey_migrate.apps.gitops.flux import root
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.flux.objects import (
@@ -21,9 +21,7 @@ from portkey_migrate.apps.gitops.flux.steps import BringAlong, KeepClaim, Resume
 from portkey_migrate.apps.gitops.folder import FolderRequest, TalosFolder
 from portkey_migrate.apps.objects.choice import changing_class, objects_to_copy
 from portkey_migrate.apps.objects.copying import pins_images
-from portkey_migrate.apps.platform.ingress import ingress_of
-from portkey_migrate.apps.platform.no_gitops import NoGitOps
-from portkey_migrate.apps.platform.product import listing, objects_on_talos
+from portkey_migrate.apps.platform.product import ingress_of, listing
 from portkey_migrate.apps.platform.shared_deployers import others_among
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX
@@ -39,7 +37,7 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
 
 
-class Flux(NoGitOps):
+class Flux(GitOps):
     """The app's Kustomization and HelmReleases are suspended during the move. Talos gets copies of them and of the app's objects.
 
     Flux takes these objects over when all apps of the Kustomization are committed. An app that Flux does not deploy is moved as without
@@ -49,6 +47,10 @@ class Flux(NoGitOps):
     name = FLUX
     deployer_kinds = (KUSTOMIZATION, RELEASE)
     folder_kinds = root.FOLDER_KINDS
+    take_over = staticmethod(root.takeover_items)
+    progress = staticmethod(progress_of)
+    has_let_go = staticmethod(root.has_let_go)
+    loose_ends = staticmethod(root.loose_ends)
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return listing(self.side, "", *self.deployer_kinds)
@@ -99,20 +101,8 @@ class Flux(NoGitOps):
     def folder(self, request: FolderRequest) -> TalosFolder | None:
         return FluxFolder(request).build()
 
-    def take_over(self, objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]]:
-        return root.takeover_items(objects)
-
-    def progress(self, deployer: Object) -> CheckResult:
-        return progress_of(deployer)
-
     def folder_is_applied(self, context: Context) -> CheckResult:
         return root.folder_is_applied(objects_on_talos(context, [KUSTOMIZATION]))
-
-    def has_let_go(self, context: Context) -> CheckResult:
-        return root.has_let_go(context)
-
-    def loose_ends(self, on_talos: ClusterObjects) -> Iterable[tuple[str, str]]:
-        return root.loose_ends(on_talos)
 
 
 def _refuse_node_folders(inventory: AppInventory) -> None:

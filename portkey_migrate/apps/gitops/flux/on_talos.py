@@ -11,10 +11,10 @@ from typing import Any
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
 from portkey_migrate.apps.objects.object_rules import is_unknown
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
-from portkey_migrate.apps.platform.product import installed_apps
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.gitops.engine import folder_request, objects_on_talos
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, progress_of
 from portkey_migrate.apps.gitops.flux.on_talos import DELETION
@@ -13,7 +14,6 @@ from portkey_migrate.apps.gitops.folder import ROOT
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.objects.copying import StepOnTalos
-from portkey_migrate.apps.platform.product import folder_request, objects_on_talos
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS

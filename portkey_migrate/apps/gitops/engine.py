@@ -1,0 +1,149 @@
+"""What a recipe can ask of a GitOps engine. The docstring of an engine is its description in the docs.
+
+The base class answers for a cluster without one, where people use `kubectl apply` or Helm.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import ClassVar
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder
+from portkey_migrate.apps.objects.choice import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
+from portkey_migrate.apps.platform.product import ingress_of
+from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.items import Item
+from portkey_migrate.core.migration import PlannedCall
+from portkey_migrate.core.model import AppInventory, Side, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.inventory import SharedDeployer
+from portkey_migrate.core.model.results import CheckResult, skip
+
+#: Annotations that only one ingress controller understands.
+_OF_A_CONTROLLER = ("traefik.ingress.kubernetes.io/", "nginx.ingress.kubernetes.io/")
+_NO_ENGINE = "Talos has no GitOps engine"
+
+
+@dataclass(frozen=True)
+class GitOps:
+    """A move copies the app's objects from K3s, without what that cluster has added, and the Secrets of its Helm release. Nothing is paused."""
+
+    name: ClassVar[str] = "none"
+    deployer_kinds: ClassVar[tuple[str, ...]] = ()  # the kinds of `AppInventory.deployed_by`
+    folder_kinds: ClassVar[tuple[str, ...]] = ()  # the kinds in Talos' own folder in Git
+    side: Side
+
+    def reads(self, context: Context) -> Iterable[PlannedCall]:
+        """What its checks and steps read."""
+        return ()
+
+    def objects(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
+        """`AppInventory.objects`: what `create_app` has to copy. Raises `Blocked` if something cannot be copied."""
+        _refuse_other_ingress(inventory, context)
+        refuse_unlisted_kinds(inventory, context)
+        return objects_to_copy((*inventory.owned, *inventory.shared), inventory, context)
+
+    def shared_deployers(self, inventory: AppInventory, context: Context) -> tuple[SharedDeployer, ...]:
+        """`AppInventory.shared_deployers`, for an inventory that has its `objects`."""
+        return ()
+
+    def needs(self, inventory: AppInventory, context: Context) -> tuple[str, ...]:
+        """`AppInventory.gitops_needs`, for an inventory that has its `objects`."""
+        return ()
+
+    def create_app(self, inventory: AppInventory) -> list[Item]:
+        """Creates the app's objects on this cluster, without its backups."""
+        return [*copy_objects(inventory), *(CopyBackupRepository(*backup.split("/")) for backup in inventory.backups)]
+
+    def create_backup(self, inventory: AppInventory) -> list[Item]:
+        """Creates the object that schedules the app's backups."""
+        return [CopyBackupSchedule("ReplicationSource", *backup.split("/")) for backup in inventory.backups]
+
+    def pause(self, inventory: AppInventory) -> list[Item]:
+        """Stops automatic changes to the app."""
+        return []
+
+    def check_paused(self) -> list[Item]:
+        """Checks that nothing has reverted a pause."""
+        return []
+
+    def resume(self, inventory: AppInventory) -> list[Item]:
+        """Resumes automatic changes, after a check that they would change only objects of this move."""
+        return []
+
+    # ---- Talos' own folder in Git ----
+
+    def folder(self, request: FolderRequest) -> TalosFolder | None:
+        """None: this engine deploys no app of K3s from Git."""
+        return None
+
+    def take_over(self, objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]]:
+        """The items with which the root applies only the marker, and those with which it applies all.
+
+        `objects`: the root, and `TalosFolder.to_prepare`. Without any, the items are typical ones, for `migrate roles`.
+        """
+        return [], []
+
+    def progress(self, deployer: Object, /) -> CheckResult:
+        """Whether an object of the engine is applied. A failure blocks, with the engine's own words."""
+        return skip(_NO_ENGINE)
+
+    def folder_is_applied(self, context: Context) -> CheckResult:
+        """The check `git-deploys-the-folder`."""
+        return skip(_NO_ENGINE)
+
+    def has_let_go(self, context: Context) -> CheckResult:
+        """The check `git-does-not-deploy-the-app`."""
+        return skip(_NO_ENGINE)
+
+    def loose_ends(self, on_talos: ClusterObjects) -> Iterable[tuple[str, str]]:
+        """The objects of the engine that are paused or in no Git, each as the reason and the name."""
+        return ()
+
+    def read_folder(self, context: Context, *, is_live: bool = False) -> TalosFolder:
+        """The folder for the clusters as they are now. Raises `Blocked` if there is none."""
+        folder = self.folder(folder_request(context, self.folder_kinds, is_live=is_live))
+        if folder is None:
+            why = f"the plan has `gitops: {self.name}` for Talos, and that deploys no app of the plan on K3s"
+            raise Blocked("Talos needs no folder in Git", why=why, hint="migrate status")
+        return folder
+
+
+def objects_on_talos(context: Context, kinds: Iterable[str]) -> ClusterObjects:
+    """The objects of a GitOps engine. There are none before the engine is installed."""
+    manifests: list[Object] = []
+    for kind in kinds if context.has_target else ():
+        with suppress(NotServed):
+            manifests += context.list("target", kind)
+    return ClusterObjects.from_manifests(manifests)
+
+
+def folder_request(context: Context, kinds: Iterable[str], *, is_live: bool = False) -> FolderRequest:
+    """Once Talos has its root, a commit can take effect at once (`is_live`). From then on the folder has only what has moved."""
+    require_all_kinds(context)
+    on_talos, migration, apps = objects_on_talos(context, kinds), context.migration, context.plan.apps
+    is_live = is_live or any(key.name == ROOT for key in on_talos)
+    moved = {name for name in apps if migration.reached(f"app/{name}", "committed") and not migration.has_open_rollback(f"app/{name}")}
+    waiting = {name for name in apps if (is_live and name not in moved) or migration.reached(f"app/{name}", "forgotten")}
+    tasks = [task for task in context.plan.tasks.values() if not is_live or migration.reached(f"task/{task.name}", "done")]
+    return FolderRequest(read_assignment(context), on_talos, context.names("target"), installed_apps(context), waiting, tasks)
+
+
+def installed_apps(context: Context) -> set[str]:
+    return {name for name, app in context.plan.apps.items() if app.installed}
+
+
+def _refuse_other_ingress(inventory: AppInventory, context: Context) -> None:
+    """An Ingress can be given another class, if it uses nothing that only one controller understands."""
+    source, target = ingress_of(inventory.platforms, "source"), ingress_of(inventory.platforms, "target")
+    for ingress in changing_class(inventory):
+        annotations = value_at(context.get(ingress).object, "metadata.annotations") or {}
+        if own := sorted(key for key in annotations if key.startswith(_OF_A_CONTROLLER)):
+            what = f"Ingress {ingress.name} has the annotation {own[0]} for {source.name}, and the target has {target.name}"
+            raise Blocked(what, why=f"remove the annotation, or install {source.name} on Talos and name it in phases/migration.yaml")

@@ -5,7 +5,6 @@ The functions here are pure. `migrate init` calls `propose`, and every other com
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
@@ -21,6 +20,7 @@ from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.objects.object_rules import is_untouched_account
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
@@ -88,21 +88,15 @@ class Assignment:
         self.unread: Mapping[str, str] = cluster.unread  # a kind → why its objects are unknown
         self.objects: Mapping[ObjectKey, Object] = index.objects
         self.platform: Mapping[ObjectKey, str] = cluster.platform  # the workloads that look like platform, with their products
-        workloads: dict[ObjectKey, list[str]] = defaultdict(list)
-        for name, selection in selections.items():
-            for key in selection.workloads:
-                workloads[key].append(name)
+        workloads = grouped((key, name) for name, selection in selections.items() for key in selection.workloads)
         for key in index.workloads:
             workloads.setdefault(key, [LEFT_BEHIND if key in left_behind else PLATFORM if key in cluster.platform else NOBODY])
         fixed = {key: name for name, selection in selections.items() for key in sorted(selection.named)} | dict.fromkeys(left_behind, LEFT_BEHIND)
         fixed = {key: user for key, user in fixed.items() if key not in workloads}
         users = Ownership(index, cluster.references, cluster.deployers, workloads, fixed=fixed, recorded=recorded).users
         self.places: Mapping[ObjectKey, Place] = {key: self._place(key, users.get(key, ()), is_named=key in left_behind) for key in index.objects}
-        by_app: dict[str, list[ObjectKey]] = defaultdict(list)
-        for key, place in self.places.items():
-            for name in place.apps:
-                by_app[name].append(key)
-        self.apps: Mapping[str, AssignedApp] = {name: self._app(name, selection, by_app[name]) for name, selection in selections.items()}
+        by_app = grouped((name, key) for key, place in self.places.items() for name in place.apps)
+        self.apps: Mapping[str, AssignedApp] = {name: self._app(name, selection, by_app.get(name, ())) for name, selection in selections.items()}
 
     def keys(self, assignment: Category, *kinds: str) -> list[ObjectKey]:
         """The objects with an assignment: all of them, or those of some kinds."""
@@ -191,14 +185,11 @@ def assign(objects: ClusterObjects, plan: Plan, recorded: Mapping[str, Iterable[
     selections = {name: selecting.select(app) for name, app in plan.apps.items()}
     named = {key for selection in selections.values() for key in selection.named}
     left_behind = set(_left_behind(cluster.index, plan)) - named
-    selected_by: dict[ObjectKey, set[str]] = defaultdict(set)
-    for name, selection in selections.items():
-        for key in selection.workloads:
-            selected_by[key].add(name)
+    selected_by = grouped((key, name) for name, selection in selections.items() for key in selection.workloads)
 
     def is_taken(key: ObjectKey, name: str) -> bool:
         """Whether an app that has a whole namespace has to give up a workload: to an app that names it, or that deploys it."""
-        deployed_for = {deployer.name for deployer in cluster.deployers.of(key)} & selected_by[key]
+        deployed_for = {deployer.name for deployer in cluster.deployers.of(key)}.intersection(selected_by[key])
         return key in named or key in left_behind or bool(deployed_for and name not in deployed_for)
 
     for name, selection in selections.items():

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
 
 from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
@@ -14,6 +13,7 @@ from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.network.routes import ANY_HOST, rules_of
 from portkey_migrate.apps.nodes.machine_data import data_folders
 from portkey_migrate.apps.storage.ways import Ways
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import REMOUNT
@@ -33,7 +33,6 @@ _LOG_SHIPPERS = re.compile(r"/(promtail|alloy|grafana/agent|vector|fluent[\w-]*|
 _NOT_ON_TALOS = re.compile(r"/(k3s|rancher|docker)\b")
 _PART_OF, _NAME = "app.kubernetes.io/part-of", "app.kubernetes.io/name"
 _NAME_LENGTH = 63
-_Place = TypeVar("_Place", bound=Hashable)
 
 
 class Grouping:
@@ -44,7 +43,7 @@ class Grouping:
         self._ways = Ways(index)
         # The members of a group share one list. A Pod without an owner cannot be started again, so it would only refuse its app.
         self._groups = {key: [key] for key in index.workloads if key not in platform and key.kind != "Pod"}
-        self._in_namespace = _collect((key.namespace, key) for key in index.workloads if key.kind != "Pod")
+        self._in_namespace = grouped((key.namespace, key) for key in index.workloads if key.kind != "Pod")
         self._sources = {key: deployers.source_of(key) for key in index.workloads}
         self._names: dict[ObjectKey, str] = {}  # of the Kustomization or Application that holds only this app; "": it says nothing
         self._routes = {key: [route for route in references.routes_of(key) if route.namespace == key.namespace] for key in self._groups}
@@ -60,7 +59,7 @@ class Grouping:
         self._join_stores()
         groups = self._groups_of(self._groups)
         names = [self._name(group) for group in groups]
-        agents = _collect((id(group), key) for key, product in self._platform.items() if product == "agent" and (group := self._app_of_agent(key)))
+        agents = grouped((id(group), key) for key, product in self._platform.items() if product == "agent" and (group := self._app_of_agent(key)))
         counts, apps = Counter(names), dict[str, list[ObjectKey]]()
         for name, group in zip(names, groups, strict=True):
             wanted = unique = _valid(f"{name}-{group[0].namespace}") if counts[name] > 1 and name != group[0].namespace else name
@@ -78,7 +77,7 @@ class Grouping:
             self._groups.update(dict.fromkeys(group, groups[0]))
 
     def _join_by(self, pairs: Iterable[tuple[Hashable, ObjectKey]]) -> None:
-        for keys in _collect(pairs).values():
+        for keys in grouped(pairs).values():
             self._join(keys)
 
     def _groups_of(self, keys: Iterable[ObjectKey]) -> list[list[ObjectKey]]:
@@ -116,10 +115,10 @@ class Grouping:
         stores = [group for group in groups if all(map(self._is_store, group))]
         in_store = {key for group in stores for key in group}
         others = [key for key in self._groups if key not in in_store]
-        users = _collect((used, key) for key in others for used in (*self._references.calls_of(key), *self._references.companions[key]))
-        named = _collect(((key.namespace, name), key) for key in others for name in (key.name, self._name(self._groups[key], key)))
-        readers = _collect((environment, key) for key in others for environment in self._environments([key]))
-        neighbours = {place: self._groups_of(keys) for place, keys in _collect((key.namespace, key) for key in others).items()}
+        users = grouped((used, key) for key in others for used in (*self._references.calls_of(key), *self._references.companions[key]))
+        named = grouped(((key.namespace, name), key) for key in others for name in (key.name, self._name(self._groups[key], key)))
+        readers = grouped((environment, key) for key in others for environment in self._environments([key]))
+        neighbours = {place: self._groups_of(keys) for place, keys in grouped((key.namespace, key) for key in others).items()}
         for store in stores:
             namespace = store[0].namespace
             offered = (used for key in store for used in self._references.companions[key] if used.kind == "Service" or used in self._index.owners)
@@ -156,13 +155,13 @@ class Grouping:
         loose = [key for key in self._groups if self._deployers.installation_of(key) == key]
         labelled = ((labels_of(self._index.objects[key]), key) for key in loose)
         names = ((labels.get(_PART_OF) or (None if self._is_store(key) else labels.get(_NAME)), key) for labels, key in labelled)
-        for (_, name), keys in _collect(((key.namespace, name), key) for name, key in names if name).items():
+        for (_, name), keys in grouped(((key.namespace, name), key) for name, key in names if name).items():
             groups = self._groups_of(keys)
             if self._serves_one_app(groups, [group for group in groups if any(has_prefix(key.name, name) for key in group)]):
                 self._join(keys)
 
     def _join_sources(self) -> None:
-        for source, keys in _collect((source, key) for key, source in self._sources.items() if source and key.kind != "Pod").items():
+        for source, keys in grouped((source, key) for key, source in self._sources.items() if source and key.kind != "Pod").items():
             own = [key for key in keys if key in self._groups]
             if not own or len({key.namespace for key in keys}) > 1:
                 continue
@@ -216,13 +215,6 @@ class Grouping:
         release = self._deployers.release_of(first)
         namespace = first.namespace if fills_namespace and not is_common_namespace(first.namespace) else ""
         return _valid(self._names.get(first) or namespace or (release.name if release else first.name))
-
-
-def _collect(pairs: Iterable[tuple[_Place, ObjectKey]]) -> Mapping[_Place, list[ObjectKey]]:
-    collected: dict[_Place, list[ObjectKey]] = defaultdict(list)
-    for place, key in pairs:
-        collected[place].append(key)
-    return dict(collected)
 
 
 def _valid(name: str) -> str:

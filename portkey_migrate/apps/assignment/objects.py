@@ -13,6 +13,7 @@ from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.shared_context import OBJECTS_OF
 from portkey_migrate.core.cluster.workloads import WORKLOADS, owner_of
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.listings import INCOMPLETE
@@ -33,10 +34,7 @@ class ClusterObjects:
         self.kinds = kinds  # each kind that the cluster serves → whether it is namespaced
         self.unread = unread  # a kind, or `*.GROUP` → why its objects are unknown
         self._by_key = {ObjectKey.of(manifest): manifest for manifest in manifests}
-        self._by_place: dict[tuple[str, str], list[Object]] = {}
-        for key, manifest in self._by_key.items():
-            for namespace in {"", key.namespace}:
-                self._by_place.setdefault((key.kind, namespace), []).append(manifest)
+        self._by_place = grouped(((key.kind, namespace), manifest) for key, manifest in self._by_key.items() for namespace in {"", key.namespace})
 
     @classmethod
     def from_manifests(cls, manifests: Iterable[Object], unread: Mapping[str, str] | None = None) -> ClusterObjects:
@@ -172,9 +170,7 @@ class ObjectIndex:
 
     def __init__(self, cluster: ClusterObjects) -> None:
         self.objects: Mapping[ObjectKey, Object] = dict(sorted(cluster.items(), key=lambda pair: pair[0]))
-        self._named: dict[tuple[str, str, str], list[ObjectKey]] = defaultdict(list)
-        for key in self.objects:
-            self._named[short_kind(key).lower(), key.namespace, key.name].append(key)
+        self._named = grouped(((short_kind(key).lower(), key.namespace, key.name), key) for key in self.objects)
         self.owners = {key: owner for key, manifest in self.objects.items() if (owner := self._owner(key, manifest))}
         self._tops = {key: self._top(key) for key in self.owners}
         self.made_by_migrate = {key for key in self.objects if any(MADE_BY in annotations_of(self.objects[link]) for link in (key, self.top(key)))}
@@ -183,17 +179,11 @@ class ObjectIndex:
             ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName") or "") for claim in claims
         }
         self.keys = [key for key in self.objects if key not in self.made_by_migrate]
-        self._by_kind: dict[str, list[ObjectKey]] = defaultdict(list)
-        self.children: dict[ObjectKey, list[ObjectKey]] = {}  # the object at the top → everything below it
-        for key in self.keys:
-            self._by_kind[key.kind].append(key)
-            if key in self.owners:
-                self.children.setdefault(self.top(key), []).append(key)
+        self._by_kind = grouped((key.kind, key) for key in self.keys)
+        self.children = grouped((self.top(key), key) for key in self.keys if key in self.owners)  # the object at the top → everything below it
         #: Each workload with its Pods.
         self.workloads = {key: self._pods(key) for key in self.keys if self._is_workload(key)}
-        self.workloads_in: dict[str, list[ObjectKey]] = {}
-        for key in self.workloads:
-            self.workloads_in.setdefault(key.namespace, []).append(key)
+        self.workloads_in = grouped((key.namespace, key) for key in self.workloads)
         self.pod_labels = LabelIndex((key, pods.labels) for key, templates in self.workloads.items() for pods in templates)
 
     def of_kind(self, *kinds: str) -> Sequence[ObjectKey]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import cache
@@ -13,6 +12,7 @@ from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
@@ -143,9 +143,7 @@ def _is_generated_token(key: ObjectKey, manifest: Mapping[str, Any]) -> bool:
 def platform_workloads(index: ObjectIndex, references: References, deployers: Deployers) -> dict[ObjectKey, str]:
     """The workloads of the platform, each with the name of its product."""
     found = {key: product for key in index.workloads if (product := _product(key, index, references))}
-    installations: dict[object, list[ObjectKey]] = defaultdict(list)
-    for key in index.workloads:
-        installations[deployers.installation_of(key)].append(key)
+    installations = grouped((deployers.installation_of(key), key) for key in index.workloads)
     leading = {key: product for key, product in found.items() if product not in _BESIDE_APPS}
     for workloads in installations.values():
         # An app's chart can bring an operator or an ingress controller along, so a few parts do not make the whole release platform.

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from portkey_migrate.apps.assignment.deployers import kustomization_contents
 from portkey_migrate.apps.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
@@ -44,9 +45,7 @@ class Selecting:
         self._index, self._platform, self._gitops = index, platform, gitops
         self._labels = LabelIndex((key, labels_of(index.objects[key])) for key in index.workloads)
         self._applications = {key.name: index.objects[key] for key in index.of_kind("Application")}
-        self._by_name: dict[str, list[ObjectKey]] = {}
-        for key in dict.fromkeys([*index.of_kind(*CONTROLLERS[:4], "Kustomization"), *index.workloads]):
-            self._by_name.setdefault(key.name, []).append(key)
+        self._by_name = grouped((key.name, key) for key in dict.fromkeys([*index.of_kind(*CONTROLLERS[:4], "Kustomization"), *index.workloads]))
 
     def select(self, app: App) -> Selection:
         selection = Selection()

@@ -14,6 +14,7 @@ from typing import Any
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS, by_owner
 from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.ports import System
 
@@ -121,10 +122,7 @@ class _RememberingSystem:
 
 
 def _by_namespace(objects: Sequence[Mapping[str, Any]]) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-    found: dict[str, list[Mapping[str, Any]]] = {}
-    for manifest in objects:
-        found.setdefault(manifest["metadata"].get("namespace", ""), []).append(manifest)
-    return found
+    return grouped((manifest["metadata"].get("namespace", ""), manifest) for manifest in objects)
 
 
 def sharing(*, all_namespaces: bool) -> Callable[..., Context]:

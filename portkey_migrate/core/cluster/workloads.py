@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from portkey_migrate.core.cluster.names import is_relay
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Fields, Member, Ref, escape_key, value_at
 
 REPLICAS = "spec.replicas"
@@ -154,10 +155,7 @@ def owner_of(pod: Mapping[str, Any]) -> tuple[str, str]:
 
 def by_owner(pods: Iterable[Mapping[str, Any]]) -> Mapping[tuple[str, str], Sequence[Mapping[str, Any]]]:
     """The Pods of one namespace by `owner_of`."""
-    owned: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
-    for pod in pods:
-        owned.setdefault(owner_of(pod), []).append(pod)
-    return owned
+    return grouped((owner_of(pod), pod) for pod in pods)
 
 
 def is_pod_of(workload: Ref, selectors: Sequence[Mapping[str, str]], pod: Mapping[str, Any]) -> bool:

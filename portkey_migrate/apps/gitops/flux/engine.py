@@ -27,6 +27,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.items import Check, Confirm, Item
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory
@@ -141,9 +142,7 @@ def _awaited(deployer: ObjectKey, context: Context) -> Sequence[str]:
     assignment = kustomizations.assignment
 
     def by_deployer() -> dict[ObjectKey | None, list[str]]:
-        found: dict[ObjectKey | None, list[str]] = {}
-        for key in assignment.index.of_kind(*BUILT_IN):
-            found.setdefault(deployer_of(assignment.objects[key], RELEASE), []).append(str(key))
+        found = grouped((deployer_of(assignment.objects[key], RELEASE), str(key)) for key in assignment.index.of_kind(*BUILT_IN))
         for owner, kustomization in kustomizations.by_key.items():
             found[owner] = [str(key) for key in kustomization.kept if key not in kustomizations.settings and not is_source(key)]
         return found

@@ -197,7 +197,7 @@ def read(file: str, data: bytes) -> Document:
         return document
     document.faults += [Fault(file, *_line_and_column(text, start), "", _SECRET_FOUND, secret=True) for start, _ in secrets.spans(text)]
     try:
-        document.root = _compose(text)
+        document.root = yaml.compose(text, _Parser)
     except yaml.YAMLError as error:
         document.faults.append(_syntax_fault(file, text, error))
         return document
@@ -220,14 +220,6 @@ def _question(choices: Any) -> str:
     return f"{UNDECIDED}; replace `{{{DECIDE}: …}}` with {choices}"
 
 
-def _compose(text: str) -> Any:
-    parser = _Parser(text)
-    try:
-        return parser.get_single_node()
-    finally:
-        parser.dispose()
-
-
 def _line_and_column(text: str, offset: int) -> tuple[int, int]:
     return text.count("\n", 0, offset) + 1, offset - text.rfind("\n", 0, offset)
 
@@ -245,31 +237,23 @@ def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
 
 def _hide_secrets(file: str, node: Any, loc: tuple[str, ...], seen: set[int]) -> Iterator[Fault]:
     """Replaces each secret in the tree, so that no later message can contain it, and reports its position."""
-    if id(node) in seen or len(loc) > _MAX_DEPTH:
+    if isinstance(node, yaml.ScalarNode) and secrets.has_secret(node.value):
+        node.value = secrets.HIDDEN
+        yield Fault(file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(loc), _SECRET_FOUND, secret=True)
+    if isinstance(node, yaml.ScalarNode) or id(node) in seen or len(loc) > _MAX_DEPTH:
         return
     seen.add(id(node))
     if isinstance(node, yaml.SequenceNode):
         for n, one in enumerate(node.value):
-            if isinstance(one, yaml.ScalarNode):
-                yield from _hide_secret(file, one, (*loc, str(n)))
-            else:
-                yield from _hide_secrets(file, one, (*loc, str(n)), seen)
+            yield from _hide_secrets(file, one, (*loc, str(n)), seen)
     elif isinstance(node, yaml.MappingNode):
         for n, (key, value) in enumerate(node.value):
             if not isinstance(key, yaml.ScalarNode):
                 continue
-            yield from _hide_secret(file, key, loc)
+            yield from _hide_secrets(file, key, loc, seen)
             here = (*loc, key.value)
             if secrets.is_secret_key(key.value) and value.value not in ("", None):
                 node.value[n] = (key, yaml.ScalarNode(_TAG + "str", secrets.HIDDEN, value.start_mark, value.end_mark))
                 yield Fault(file, key.start_mark.line + 1, key.start_mark.column + 1, ".".join(here), _SECRET_FOUND, secret=True)
-            elif isinstance(value, yaml.ScalarNode):
-                yield from _hide_secret(file, value, here)
             else:
                 yield from _hide_secrets(file, value, here, seen)
-
-
-def _hide_secret(file: str, node: Any, loc: tuple[str, ...]) -> Iterator[Fault]:
-    if secrets.has_secret(node.value):
-        node.value = secrets.HIDDEN
-        yield Fault(file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(loc), _SECRET_FOUND, secret=True)

@@ -32,17 +32,9 @@ class Fault:
 def messages(faults: Iterable[Fault]) -> list[str]:
     """The text of each fault, without duplicates, in the order of files and lines."""
     every = sorted(set(faults))
-    secret_lines = {(f.file, f.line) for f in every if f.secret}
-    out: dict[str, None] = {}
-    reported: set[tuple[str, int]] = set()
-    for fault in every:
-        line = (fault.file, fault.line)
-        if line in secret_lines:
-            if not fault.secret or line in reported:
-                continue
-            reported.add(line)
-        out[str(fault)] = None
-    return list(out)
+    first_secrets = {(fault.file, fault.line): fault for fault in reversed(every) if fault.secret}
+    shown = (first_secrets.get((fault.file, fault.line), fault) for fault in every)
+    return list(dict.fromkeys(map(str, shown)))
 
 
 def did_you_mean(word: str, known: Iterable[str]) -> str:

@@ -37,7 +37,7 @@ _KEY = re.compile(
 )
 _CAMEL = re.compile(r"(?<=[a-z])(?=[A-Z])")
 _KEY_ENDINGS = ("password", "passwd", "passphrase", "pwd", "token", "secret", "key", "credential", "credentials", "authorization")
-#: `password: hunter2` inside a text.
+#: `password: hunter2` inside a text. Not for whole files, because each YAML key with such a name would match.
 _LABELLED = re.compile(r"\b(?:password|passwd|passphrase|token|secret|api[-_]?key)\s*[:=]\s*(?!\s|$)[^\s,;}\]]{4,}", re.IGNORECASE)
 
 
@@ -65,19 +65,13 @@ def spans(text: str) -> Iterator[tuple[int, int]]:
                 yield match.span()
 
 
-def labelled_spans(text: str) -> Iterator[tuple[int, int]]:
-    """The start and end of each `password: …`. Not for whole files, because each YAML key with such a name would match."""
-    for match in _LABELLED.finditer(text):
-        yield match.span()
-
-
 def has_secret(text: str) -> bool:
     """Whether a value contains a secret."""
-    return any(True for _ in spans(text)) or any(True for _ in labelled_spans(text))
+    return any(spans(text)) or bool(_LABELLED.search(text))
 
 
 def hide(text: str) -> str:
     """The text without its secrets. Each fault passes through here before it is shown."""
-    for start, end in sorted({*spans(text), *labelled_spans(text)}, reverse=True):
+    for start, end in sorted({*spans(text), *(match.span() for match in _LABELLED.finditer(text))}, reverse=True):
         text = f"{text[:start]}{HIDDEN}{text[end:]}"
     return text

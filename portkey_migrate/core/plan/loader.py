@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import hashlib
-import itertools
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
@@ -57,6 +56,7 @@ from portkey_migrate.core.plan.faults import Fault, did_you_mean, messages
 from portkey_migrate.core.plan.names import Names
 from portkey_migrate.core.plan.order import Order, PlannedItem
 from portkey_migrate.core.plan.validation import validate
+from portkey_migrate.core.text import count
 
 #: How many apps stop and start side by side if all of them are down in any case.
 _TOGETHER = 8
@@ -80,8 +80,7 @@ def load(folder: Path, names: Names) -> Plan:
             gc.enable()
     if loader.faults or plan is None:
         faults = messages(loader.faults)
-        count = f"{len(faults)} fault{'s' if len(faults) != 1 else ''}"
-        raise PlanInvalid(f"the plan has {count}", why=faults[0], hint="migrate lint", faults=faults)
+        raise PlanInvalid(f"the plan has {count(len(faults), 'fault')}", why=faults[0], hint="migrate lint", faults=faults)
     return plan
 
 
@@ -116,9 +115,7 @@ class _Loader:
         apps = validate(AppsFile, apps_document, self.faults)
         files = [(name, doc, validate(PhaseFile, doc, self.faults)) for name, doc in phase_documents]
 
-        self._products(migration, migration_document)
-        self._machines(migration, migration_document)
-        self._channels(migration, migration_document)
+        self._check_migration(migration, migration_document)
         known = plan_names.by_kind(migration_document, apps_document, phase_documents)
         order = Order(self.names, known, [name for name, _ in phase_documents])
         entry = migration.all_at_once if migration is not None else None
@@ -188,28 +185,25 @@ class _Loader:
         self.faults += made.faults
         return made
 
-    def _products(self, file: MigrationFile | None, doc: Document) -> None:
-        """No app can move between clusters whose products this version does not know."""
-        clusters = {"source": file.source, "target": file.target} if file is not None else {}
-        for side, role in itertools.product(clusters, self.names.products):
-            name, known = getattr(clusters[side], role), self.names.products[role]
-            if name not in known:
-                self.faults.append(doc.fault((side, role), f"unknown product{did_you_mean(name, known)} (products: {', '.join(known)})", repr(name)))
-
-    def _machines(self, file: MigrationFile | None, doc: Document) -> None:
-        """A machine must be recognizable: by its VM, or by its MAC address."""
-        for name, entry in file.nodes.items() if file is not None else ():
+    def _check_migration(self, file: MigrationFile | None, doc: Document) -> None:
+        """This version must know each product and message. A machine must be recognizable: by its VM, or by its MAC address."""
+        if file is None:
+            return
+        for side, cluster in (("source", file.source), ("target", file.target)):
+            for role, known in self.names.products.items():
+                self._check_choice("product", getattr(cluster, role), known, doc, (side, role))
+        for channel, kinds in file.notify.items():
+            for n, kind in enumerate(kinds):
+                self._check_choice("message", kind, MESSAGE_KINDS, doc, ("notify", channel, n))
+        for name, entry in file.nodes.items():
             if entry.vm is None and entry.new is not None:
                 self.faults.append(doc.fault(("nodes", name, "new"), "a new machine needs vm, the id of the VM that `migrate` creates"))
             elif entry.vm is None and entry.mac is None and not {"vm", "mac"} & doc.value["nodes"][name].keys():  # the others are reported already
                 self.faults.append(doc.fault(("nodes", name), "needs vm (its id in Proxmox VE) or mac"))
 
-    def _channels(self, file: MigrationFile | None, doc: Document) -> None:
-        for channel, kinds in file.notify.items() if file is not None else ():
-            for n, kind in enumerate(kinds):
-                if kind not in MESSAGE_KINDS:
-                    what = f"unknown message{did_you_mean(kind, MESSAGE_KINDS)} (messages: {', '.join(MESSAGE_KINDS)})"
-                    self.faults.append(doc.fault(("notify", channel, n), what, repr(kind)))
+    def _check_choice(self, noun: str, name: str, known: Collection[str], doc: Document, loc: Loc) -> None:
+        if name not in known:
+            self.faults.append(doc.fault(loc, f"unknown {noun}{did_you_mean(name, known)} ({noun}s: {', '.join(known)})", repr(name)))
 
     # ---- apps ----
 
@@ -220,11 +214,7 @@ class _Loader:
 
     def _app(self, name: str, entry: AppEntry, defaults: Defaults, doc: Document, order: Order) -> App:
         loc = ("apps", name)
-        if entry.method not in self.names.methods:
-            known = sorted(self.names.methods)
-            self.faults.append(
-                doc.fault((*loc, "method"), f"unknown method{did_you_mean(entry.method, known)} (methods: {', '.join(known)})", repr(entry.method))
-            )
+        self._check_choice("method", entry.method, sorted(self.names.methods), doc, (*loc, "method"))
         strategy, needs = self.strategy, entry.needs
         if strategy is not None:  # apps start on Talos in the order of the plan, after all of them were stopped
             needs = {subject: state for subject, state in needs.items() if not subject.startswith("app/")}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from portkey_migrate.apps.objects.copying import copy_of
 from portkey_migrate.apps.objects.state import STATES, VALUES, digest_of_values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD
@@ -11,7 +12,6 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok
 from portkey_migrate.core.steps import Step
-from portkey_migrate.systems.kube import kube_of
 
 
 class _OfSetting(Step):
@@ -32,10 +32,6 @@ class _OfSetting(Step):
         is_as_compared = digest_of_values(context.get(self.key.ref("source")).object) == self.replaces and context.exists(self.key.ref("target"))
         return "" if is_as_compared else f"{self.key} stays as it is: it was changed on K3s, or deleted on Talos, since the rollback began"
 
-    def _content_on(self, side: str, context: Context) -> Fields:
-        content = {"digest": kube_of(context, side).digest(*self.key, ()), "annotations": []}
-        return {"copy-of": f"{side}/{self.namespace}/{self.object}", "copy-content": content}
-
 
 class KeepSetting(_OfSetting):
     """Copies a Secret or a ConfigMap of K3s to another name, before a rollback replaces its values."""
@@ -50,7 +46,7 @@ class KeepSetting(_OfSetting):
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        return self._content_on("source", context)
+        return copy_of(self.key.ref("source"), context)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result, kept = super().verify(change, context), change.ref.name
@@ -70,7 +66,7 @@ class CarrySetting(_OfSetting):
 
     def sent_only(self, context: Context) -> Fields:
         """A patch removes only the keys that it names."""
-        content, (old, new) = self._content_on("target", context), (context.get(self.key.ref(side)).object for side in CLUSTERS)
+        content, (old, new) = copy_of(self.key.ref("target"), context), (context.get(self.key.ref(side)).object for side in CLUSTERS)
         paths = (f"{part}.{escape_key(name)}" for part in VALUES for name in value_at(old, part) or ())
         return {**content, **{path: None for path in paths if value_at(new, path) is None}}
 

@@ -84,12 +84,10 @@ class CopyObject(StepOnTalos):
         if "." not in self.object_kind:
             return content
         annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
-        place = {"kind": self.object_kind, "namespace": self.namespace, "name": self.object}
         return {
             "apiVersion": kube_of(context, "source").api_versions(self.object_kind)[0],
             **{path: value for path, value in content.items() if path.startswith("metadata.labels.")},
-            "copy-of": f"source/{self.namespace}/{self.object}",
-            "copy-content": {"digest": kube_of(context, "source").digest(annotations=annotations, **place), "annotations": annotations},
+            **copy_of(self._original, context, annotations),
         }
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
@@ -147,6 +145,12 @@ class CopyLabelledSecret(CopySecret):
         carried = carried_metadata(original) if original is not None else {}
         known = ("metadata.labels.", *(f"{_ANNOTATIONS}{escape_key(prefix)}" for prefix in ("meta.helm.sh/", "helm.sh/", "kubernetes.io/")))
         return {**{path: value for path, value in carried.items() if path.startswith(known)}, **super().sent_only(context)}
+
+
+def copy_of(original: Ref, context: Context, annotations: Sequence[str] = ()) -> Fields:
+    """The fields that stand for the content of an object until it is sent. It can be secret, so the journal gets only its digest."""
+    digest = kube_of(context, original.system).digest(original.kind, original.namespace, original.name, annotations)
+    return {"copy-of": f"{original.system}/{original.namespace}/{original.name}", "copy-content": {"digest": digest, "annotations": [*annotations]}}
 
 
 def pins_images(inventory: AppInventory) -> bool:

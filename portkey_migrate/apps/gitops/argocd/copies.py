@@ -9,6 +9,7 @@ from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, destination_on_talos, names_a_cluster
 from portkey_migrate.apps.gitops.engine import installed_apps
+from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
@@ -18,14 +19,12 @@ from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_ke
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
-from portkey_migrate.core.steps import Step
-from portkey_migrate.systems.kube import kube_of
 
 COPY_APPLICATIONS = "copy-applications"
 _SECRET_TYPE = "argocd.argoproj.io/secret-type"  # noqa: S105 - the name of a label
 
 
-class CopyToArgoCd(Step):
+class CopyToArgoCd(StepOnTalos):
     """Copies the credentials of a repository, an AppProject, or an Application without automatic sync. What Talos has is used as it is."""
 
     kind = "argocd-copy"
@@ -33,11 +32,9 @@ class CopyToArgoCd(Step):
     undoes_nothing = True
     renews_sent_only = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create")
-    object_kind: str
-    namespace: str  # on K3s
-    object: str
 
     def ref(self, context: Context) -> Ref:
+        """`namespace` is that on K3s."""
         return Ref("target", self.object_kind, context.names("target").argocd_namespace, self.object)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -48,9 +45,8 @@ class CopyToArgoCd(Step):
 
     def sent_only(self, context: Context) -> Fields:
         """Inline values can be secret, so the journal gets only a digest of the content."""
-        original = context.get(Ref("source", self.object_kind, self.namespace, self.object)).object or {}
-        digest = kube_of(context, "source").digest(self.object_kind, self.namespace, self.object, ())
-        content = {"copy-of": f"source/{self.namespace}/{self.object}", "copy-content": {"digest": digest, "annotations": []}}
+        original = context.get(self._original).object or {}
+        content = copy_of(self._original, context)
         if self.object_kind != "Application":
             label = f"metadata.labels.{escape_key(_SECRET_TYPE)}"
             return {**content, label: value_at(original, label)}

@@ -16,7 +16,7 @@ from portkey_migrate.apps.gitops.flux.objects import (
     progress_of,
 )
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
-from portkey_migrate.apps.objects.copying import StepOnTalos
+from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.objects.object_rules import SUSPENDED
 from portkey_migrate.apps.platform.shared_deployers import waiting_for
 from portkey_migrate.core.cluster.context import Context
@@ -26,7 +26,6 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.systems.kube import kube_of
 
 _BROUGHT = f"metadata.annotations.{escape_key('portkey-migrate.io/brought')}"
 
@@ -48,13 +47,11 @@ class BringAlong(StepOnTalos):
         return [*super().possible_calls(context), ("get", self._original)]
 
     def first_change(self, observed: Observation, context: Context) -> Change:
-        """The content can be secret, so the journal gets only its digest."""
         ref = self.ref(context)
         if not follows_k3s(observed.object) or not context.exists(self._original):
             return Change(ref, observed.fields(()), observed.fields(()))
-        digest = kube_of(context, "source").digest(self.object_kind, self.namespace, self.object, ())
-        content = {"copy-of": f"source/{self.namespace}/{self.object}", "copy-content": {"digest": digest, "annotations": []}}
-        return Change(ref, observed.fields([_BROUGHT]), {_BROUGHT: digest}, content)
+        content = copy_of(self._original, context)
+        return Change(ref, observed.fields([_BROUGHT]), {_BROUGHT: content["copy-content"]["digest"]}, content)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return self.first_change(observed, context).after

@@ -62,6 +62,7 @@ class Step(_Dataclass):
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
     creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
     overrides_others: ClassVar[bool] = False  # controllers set its fields too, so it and its undo replace whatever value they find
+    undoes_any_value: ClassVar[bool] = False  # its undo also replaces a value that somebody else has set since
     waits_for_pods: ClassVar[bool] = False  # Pods of the app may have to start or to end, which can take longer than `timeout`
     needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
 
@@ -94,11 +95,6 @@ class Step(_Dataclass):
     def undo_effect(self) -> str:
         """The same of its undo."""
         return effects.undone(self.effect)
-
-    @property
-    def undoes_any_value(self) -> bool:
-        """Whether its undo also replaces a value that somebody else has set since."""
-        return False
 
     def ref(self, context: Context) -> Ref:
         raise NotImplementedError

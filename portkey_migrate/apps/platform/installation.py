@@ -217,7 +217,8 @@ class DownloadChart(Step):
         return {"rendered": True}
 
     def sent_only(self, context: Context) -> Fields:
-        return {"chart": self.command, "kubernetes": _kubernetes(context), "timeout": self.timeout}
+        """If the plan names no version of Kubernetes, Helm assumes its own."""
+        return {"chart": self.command, "kubernetes": context.plan.target.facts.get("kubernetes", ""), "timeout": self.timeout}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         (installation,) = helm.installations([self.command])
@@ -232,11 +233,6 @@ def downloads(task: Task) -> list[DownloadChart]:
         for number, command in enumerate(commands, 1)
         if helm.installation(command) is not None
     ]
-
-
-def _kubernetes(context: Context) -> str:
-    """The version of Kubernetes in the plan; "": it names none, and Helm assumes its own."""
-    return context.plan.target.facts.get("kubernetes", "")
 
 
 # ---- task `download-charts` ----

@@ -115,12 +115,6 @@ class SeedConfigMap(Step):
         return {}
 
 
-def seed(copies: CopiedObjects) -> list[Step]:
-    """One step for each object."""
-    parts = (text.split("/") for text in copies.objects)
-    return [SeedSecret(namespace, name) if kind == "Secret" else SeedConfigMap(namespace, name) for kind, namespace, name in parts]
-
-
 def find(method: str, context: Context) -> CopiedObjects | None:
     """The objects that a task copies. None: the task copies nothing."""
     if method not in _SELECTIONS:
@@ -175,7 +169,6 @@ _SELECTIONS: Mapping[str, Callable[[Context], _Found]] = {
     "seed-ceph-access": _ceph_access,
     GITOPS_KEYS: _gitops_keys,
 }
-METHODS = tuple(_SELECTIONS)
 
 
 # ---- tasks that copy and compare Secrets ----
@@ -184,8 +177,9 @@ METHODS = tuple(_SELECTIONS)
 def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:
     if not isinstance(copies, CopiedObjects):  # to read the recipe without asking a cluster
         copies = CopiedObjects(("Secret/a/b", "ConfigMap/a/b"))
-    namespaces = sorted({one.split("/")[1] for one in copies.objects})
-    return {"done": [*map(MakeNamespace, namespaces), *seed(copies)]}
+    keys = [ObjectKey.parse(name) for name in copies.objects]
+    steps = (SeedSecret(namespace, name) if kind == "Secret" else SeedConfigMap(namespace, name) for kind, namespace, name in keys)
+    return {"done": [*map(MakeNamespace, sorted({key.namespace for key in keys})), *steps]}
 
 
 _WORDS = {
@@ -194,7 +188,7 @@ _WORDS = {
     "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
 }
 #: The copies stay: the components that use them would generate new passwords and request new certificates.
-SEED_TASKS = tuple(Method(name, seed_items, nothing_to_undo, 0.0, (), _WORDS, kind="task") for name in METHODS)
+SEED_TASKS = tuple(Method(name, seed_items, nothing_to_undo, 0.0, (), _WORDS, kind="task") for name in _SELECTIONS)
 
 
 # ---- tasks with `copies` ----

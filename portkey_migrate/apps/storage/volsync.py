@@ -157,17 +157,13 @@ class SafetyBackup(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         observed = context.get(change.ref)
+        watch = Ref("source", "ReplicationSource", self.namespace, "")
         if change.compare(observed) != "after":
-            return not_yet("the trigger is not set yet", watch=Ref("source", "ReplicationSource", self.namespace, ""))
+            return not_yet("the trigger is not set yet", watch=watch)
         tag = (change.after or {}).get(MANUAL)
         if tag is None or not str(tag).startswith("pm-"):
             return ok("the original trigger is restored")
-        return backup_result(
-            observed,
-            str(tag),
-            str((change.after or {}).get(REQUESTED_AT)),
-            Ref("source", "ReplicationSource", self.namespace, ""),
-        )
+        return backup_result(observed, str(tag), str((change.after or {}).get(REQUESTED_AT)), watch)
 
 
 def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref) -> CheckResult:
@@ -249,10 +245,7 @@ class CopyBackupSchedule(CopyObject):
     """Creates the target's ReplicationSource. It comes last because it starts a backup at once (facts/volsync#first-sync)."""
 
     kind = "backup-schedule"
-
-    @property
-    def effect(self) -> str:
-        return "backs-up:target"
+    effect = "backs-up:target"
 
     def content(self, context: Context) -> Fields:
         """Leaves out the trigger of the safety backup, which would switch the schedule off (facts/volsync#manual-trigger)."""

@@ -110,11 +110,7 @@ class ResumeFlux(_FluxStep):
 
     kind = "resume-flux"
     timeout = 180.0
-
-    @property
-    def required_checks(self) -> tuple[str, ...]:
-        """A commit that an earlier release has begun lacks this check among its rows."""
-        return ("gitops-keeps-the-claims",)
+    required_checks = ("gitops-keeps-the-claims",)  # a commit that an earlier release has begun lacks this check among its rows
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if self._is_not_there_yet(observed) else {} if self.waits_for(context) else {SUSPEND: None}

@@ -105,17 +105,13 @@ def read_workloads(app: App, assignment: Assignment) -> list[Workload]:
 def _workload(app: App, key: ObjectKey, assignment: Assignment) -> Workload:
     manifest, pods = assignment.objects[key], assignment.pods_of(key)
     if key.kind in WORKLOADS:
-        return Workload(key.kind, key.namespace, manifest, _created_labels(key, assignment))
+        return Workload(key.kind, key.namespace, manifest, tuple(template.labels for template in pods if workload_kind(key.kind).creates))
     created = tuple(assignment.index.children.get(key, ()))
     # A Service can select a label that the operator adds to a running Pod.
     labels = (*(template.labels for template in pods), *(labels_of(assignment.objects[child]) for child in created if child.kind == "Pod"))
     return Workload(
         key.kind, key.namespace, manifest, labels, {**OPERATOR_STOPS, **app.stop}[key.kind], created, tuple(template.spec for template in pods)
     )
-
-
-def _created_labels(key: ObjectKey, assignment: Assignment) -> tuple[Mapping[str, str], ...]:
-    return tuple(pods.labels for pods in assignment.pods_of(key)) if workload_kind(key.kind).creates else ()
 
 
 def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey]:
@@ -169,7 +165,7 @@ def with_operators(app: App, inventory: AppInventory, workloads: Sequence[Worklo
     operated = [workload for workload in workloads if workload.stopped]
     for workload in operated:
         _refuse_unmovable(app, workload, data)
-    secrets = {f"{key.namespace}/{key.name}" for workload in operated for key in _children(workload, assignment) if key.kind == "Secret"}
+    secrets = {f"{key.namespace}/{key.name}" for workload in operated for key in workload.created if key.kind == "Secret"}
     clusters = [workload for workload in operated if workload.kind == POSTGRES_CLUSTER]
     asked = (workload for workload in clusters if app.database(workload.name, CONTAINER).engine != "none")
     labels = {ObjectKey(member.kind, member.namespace, member.name): member.label for member in inventory.members}
@@ -226,10 +222,6 @@ def _replicated(workload: Workload, assignment: Assignment) -> ReplicatedCluster
     return ReplicatedCluster(workload.namespace, workload.name, link, names, tuple(filter(None, volumes)), tries_room=True)
 
 
-def _children(workload: Workload, assignment: Assignment) -> Sequence[ObjectKey]:
-    return assignment.index.children.get(workload.key, ())
-
-
 def selected_groups(
     workload: Workload, services: Sequence[Mapping[str, Any]], assignment: Assignment
 ) -> Iterator[tuple[str, Mapping[str, str], Mapping[str, str]]]:
@@ -237,7 +229,7 @@ def selected_groups(
 
     An operator gives its Pods labels for their roles, such as primary, and has a Service for each role.
     """
-    pods = [assignment.objects[key]["metadata"].get("labels") or {} for key in _children(workload, assignment) if key.kind == "Pod"]
+    pods = [assignment.objects[key]["metadata"].get("labels") or {} for key in workload.created if key.kind == "Pod"]
     selectors = {frozenset((value_at(service, "spec.selector") or {}).items()): service["metadata"]["name"] for service in reversed(services)}
     for selector, name in sorted(selectors.items(), key=lambda pair: pair[1]):
         if selector and (selected := [labels for labels in pods or workload.created_labels if selector <= labels.items()]):

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 Object = Mapping[str, Any]
 
 
-class ClusterObjects:
+class ClusterObjects(Mapping[ObjectKey, Object]):
     """The objects of one cluster. Secrets have no values, but ConfigMaps and environment variables do: never print a manifest."""
 
     def __init__(self, manifests: Iterable[Object], kinds: Mapping[str, bool], unread: Mapping[str, str]) -> None:
@@ -42,22 +42,16 @@ class ClusterObjects:
         manifests = list(manifests)
         return cls(manifests, {key.kind: bool(key.namespace) for key in map(ObjectKey.of, manifests)}, unread or {})
 
-    def get(self, key: ObjectKey) -> Object | None:
-        return self._by_key.get(key)
-
     def list(self, kind: str, namespace: str = "") -> Sequence[Object]:
         """The objects of a kind, in one namespace or in all."""
         return self._by_place.get((kind, namespace), ())
-
-    def items(self) -> Iterable[tuple[ObjectKey, Object]]:
-        return self._by_key.items()
 
     def has_whole(self, kind: str) -> bool:
         """Whether these are all objects of a kind, each with its `spec` and `status`, so that a check needs no list of its own."""
         return kind in self.kinds and kind not in self.unread and kind not in INCOMPLETE
 
-    def __contains__(self, key: object) -> bool:
-        return key in self._by_key
+    def __getitem__(self, key: ObjectKey) -> Object:
+        return self._by_key[key]
 
     def __iter__(self) -> Iterator[ObjectKey]:
         return iter(self._by_key)

@@ -182,7 +182,7 @@ def is_complete(context: Context, replica: Ref) -> CheckResult:
         command = shell_line(
             ["kubectl", "annotate", "-n", replica.namespace, "clusters.postgresql.cnpg.io", replica.name, "cnpg.io/fencedInstances-"]
         )
-        fix = (f"in a rollback, start it on Talos again, and repeat the rollback with --to prepared: {command}",) if context.rolling_back else ()
+        fix = f"in a rollback, start it on Talos again, and repeat the rollback with --to prepared: {command}" if context.rolling_back else ""
         return _later(f"the replica of {replica.name} lacks the last transactions", "the replica").changed(fix=fix)
     return ok(f"the replica of {replica.name} has every transaction")
 

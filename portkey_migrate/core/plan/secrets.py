@@ -16,7 +16,8 @@ _SHAPES = tuple(
         ("-----begin", r"-----BEGIN [A-Z0-9 ]*-----"),
         ("bearer", r"\bBearer\s+[\w.~+/=-]{8,}"),
         ("eyj", r"\beyJ[\w-]{8,}\.[\w-]{8,}(?:\.[\w-]+)?"),  # a JWT: service accounts, OIDC
-        ("gh", r"\b(?:gh[pousr]_|github_pat_)\w{8,}"),
+        ("gh", r"\bgh[pousr]_\w{8,}"),
+        ("github_pat_", r"\bgithub_pat_\w{8,}"),
         ("glpat-", r"\bglpat-[\w-]{8,}"),
         ("xox", r"\bxox[abprs]-[\w-]{8,}"),
         ("hvs.", r"\bhvs\.[\w-]{8,}"),

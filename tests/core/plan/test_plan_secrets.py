@@ -53,6 +53,7 @@ def test_position_of_a_secret_is_reported(faults: Faults) -> None:
         "-----BEGIN RSA PRIVATE KEY-----",
         "eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJrdWJlcm5ldGVz.c2lnbmF0dXJl",
         "ghp_" + "a1B2" * 9,
+        "github_pat_" + "a1b2" * 9,
         "AKIA" + "ABCD1234" * 2,
         base64.b64encode(bytes(range(40))).decode(),
         "hooks/Team/x7Kq2LmP9vRt4WzY8bNc3DfG6hJs",

@@ -51,15 +51,15 @@ _FIRST_SYNC_WITHIN = 600.0  # seconds after the creation of a ReplicationSource 
 def _of_each_backup(check_one: Callable[[Context, Ref, Mapping[str, Any]], CheckResult]) -> CheckFunction:
     """Makes a check of an app from that of one ReplicationSource on the source. If the app has none, only `backup-is-fresh` warns of that."""
 
+    def check_if_there(context: Context, ref: Ref) -> CheckResult:
+        if (source := context.get(ref).object) is None:
+            return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
+        return check_one(context, ref, source)
+
     @wraps(check_one)
     def check_all(context: Context) -> CheckResult:
-        result = skip("the app has no ReplicationSource", cluster="source")
-        for ref in _backups(context, "source"):
-            if (source := context.get(ref).object) is None:
-                return block(f"ReplicationSource {ref.namespace}/{ref.name} does not exist on the source any more", cluster="source")
-            if not (result := check_one(context, ref, source)).passes:
-                break
-        return result
+        results = (check_if_there(context, ref) for ref in _backups(context, "source"))
+        return first_problem(results, none=skip("the app has no ReplicationSource", cluster="source"))
 
     return check_all
 
@@ -195,7 +195,7 @@ def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> Ch
 @check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
 @_of_each_backup
 def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
-    """No other ReplicationSource on either cluster writes to the app's repository: each would delete the other's backups."""
+    """On neither cluster does another ReplicationSource of its namespace write to the app's repository: each would prune the other."""
     if not uses_restic(source):
         return skip(_OTHER_MOVER)
     repository = _repository(context, "source", ref.namespace, value_at(source, _SECRET))

@@ -43,7 +43,7 @@ class _OfDrain(NodeStep):
     repeats = True
     waits_after_conflict = True
 
-    asks: tuple[str, ...] = ("drained-pods-come-back",)
+    asks: tuple[str, ...] = ("drained-pods-come-back",)  # journals store it; the check runs only before the conversion
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, "Drain", "", self.node)
@@ -232,7 +232,6 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         names = ", ".join(sorted(name_of(pod) for _, pod in restarted))
         why = f"these Pods are restarted, because their disruption budgets forbid every eviction: {names}"
         try:
-            # A drain that has begun is completed, and so is that of a rollback.
             windows = {} if context.key else _closed_windows(restarted, context.node, context)
         except Blocked as error:
             return unknown(f"{why}. Their apps are not known: {error.what}", error.why, **values)

@@ -71,12 +71,13 @@ def not_yet(why: str, watch: Ref | None = None, waits_for: str = "", **values: A
 
 
 def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
-    """The first result that does not pass, else the last one. `none`: if there are no results. Later ones are not computed."""
-    result = none
+    """The first result that does not pass, else the last warning, else the last one. `none`: if there are none. Later ones are not computed."""
+    result, warning = none, None
     for result in results:
         if not result.passes:
-            break
-    return result
+            return result
+        warning = result if result.verdict == "warn" else warning
+    return warning or result
 
 
 def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:

@@ -39,7 +39,7 @@ from portkey_migrate.systems.local import credential_files
 from portkey_migrate.systems.local.credential_files import require_private
 
 SIDES = ("source", "target")
-_KNOWN_KEYS = frozenset({*SIDES, "proxmox", "ceph", "hosts", "talos", "repo", "notify", "alertmanager", "passphrase"})
+_OTHER_KEYS = ("proxmox", "ceph", "hosts", "talos", "exports", "repo", "notify", "alertmanager", "passphrase")
 _CLUSTER_KEYS = frozenset({"kubeconfig", "context"})
 _PROXMOX_KEYS = frozenset({"url", "token", "fingerprint"})
 _SSH = ("ssh", "root@{address}")
@@ -378,14 +378,11 @@ def _read(path: Path, home: Path) -> dict[str, Any]:
         raise Usage(f"{path}{at}: invalid YAML: {error.problem}", hint=edit) from None
     if not isinstance(values, dict) or not all(isinstance(values.get(side, {}), dict) for side in SIDES):
         raise Usage(f"{path}: source and target should be mappings", hint=edit)
-    unknown = sorted(set(values) - _KNOWN_KEYS) + [f"{side}.{key}" for side in SIDES for key in sorted(set(values.get(side, {})) - _CLUSTER_KEYS)]
+    unknown = sorted(set(values) - {*SIDES, *_OTHER_KEYS})
+    unknown += [f"{side}.{key}" for side in SIDES for key in sorted(set(values.get(side, {})) - _CLUSTER_KEYS)]
     if unknown:
-        raise Usage(
-            f"{path}: unknown key {unknown[0]}",
-            why="the keys are source and target (with kubeconfig and context), proxmox, ceph, hosts, talos, repo, notify, alertmanager "
-            "and passphrase",
-            hint=edit,
-        )
+        why = f"the keys are source and target (with kubeconfig and context), {', '.join(_OTHER_KEYS)}"
+        raise Usage(f"{path}: unknown key {unknown[0]}", why=why, hint=edit)
     for side in SIDES:
         own = str(values.get(side, {}).get("kubeconfig") or "")
         if own.startswith("~/"):

@@ -236,6 +236,11 @@ def test_command_that_is_not_a_list_of_words_is_rejected(tmp_path: Path, setting
         load_settings("portkey", Options(), environ={"HOME": str(tmp_path)}).command("rbd")
 
 
+def test_settings_can_say_how_restic_is_run(tmp_path: Path) -> None:
+    write_settings(tmp_path, "exports: {restic: [nice, restic]}")
+    assert load_settings("portkey", Options(), environ={"HOME": str(tmp_path)}).words("exports", "restic") == ("nice", "restic")
+
+
 def test_settings_of_a_lab_override_the_environment(tmp_path: Path) -> None:
     """KUBECONFIG names the real clusters of the operator."""
     lab, real = kubeconfig(tmp_path / "lab", "s", "t"), kubeconfig(tmp_path / "real", "s", "t")

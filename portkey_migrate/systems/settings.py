@@ -150,11 +150,6 @@ class Settings:
         return self._beside(plan)
 
     @property
-    def talosctl(self) -> tuple[str, ...]:
-        """The words with which `talosctl` is run."""
-        return self.words("talos", "talosctl")
-
-    @property
     def credentials_backup(self) -> Path | None:
         """A second folder in which the operator keeps a copy of the secrets of the new cluster."""
         values = self.values.get("talos")
@@ -173,13 +168,12 @@ class Settings:
     def proxmox(self, run: RunCommand) -> ProxmoxSettings:
         """Raises `Usage` if Proxmox is not configured. Only commands that need it call this."""
         values = self.values.get("proxmox")
-        edit = f"$EDITOR {shell_word(self.path)}"
         line = 'proxmox: {url: "https://HOST:8006", token: "env:NAME", fingerprint: SHA-256}'
         if not isinstance(values, Mapping) or not values.get("url") or not values.get("token"):
-            raise Usage("Proxmox is not configured", why=f"add to {self.path}: {line}", hint=edit)
+            raise Usage("Proxmox is not configured", why=f"add to {self.path}: {line}", hint=f"$EDITOR {shell_word(self.path)}")
         unknown = sorted(set(values) - _PROXMOX_KEYS)
         if unknown:
-            raise Usage(f"{self.path}: unknown key proxmox.{unknown[0]}", why=line, hint=edit)
+            raise self._invalid(f"unknown key proxmox.{unknown[0]}", line)
         token = resolve_secret(str(values["token"]), run, f"{self.path}: proxmox.token")
         self.resolved.add(token)
         return ProxmoxSettings(str(values["url"]), token, str(values.get("fingerprint") or ""))
@@ -233,10 +227,7 @@ class Settings:
         for channel, reference in values.items() if isinstance(values, Mapping) else [("", values)]:
             if not isinstance(reference, str) or not reference.startswith(("env:", "file:", "cmd:")):
                 where = f"notify.{channel}" if channel else "notify"
-                raise Usage(
-                    f"{self.path}: {where} is not a reference to an address", why='notify: {CHANNEL: "env:NAME"}, or file:PATH or cmd:COMMAND',
-                    hint=f"$EDITOR {shell_word(self.path)}",
-                )  # fmt: skip
+                raise self._invalid(f"{where} is not a reference to an address", 'notify: {CHANNEL: "env:NAME"}, or file:PATH or cmd:COMMAND')
         return {str(channel): reference for channel, reference in values.items()}
 
     def alertmanager(self) -> AlertmanagerSettings | None:
@@ -245,29 +236,24 @@ class Settings:
         if not values:
             return None
         line = 'alertmanager: {url: "http://HOST:9093", matchers: ["namespace={namespace}"]}'
-        edit = f"$EDITOR {shell_word(self.path)}"
         if not isinstance(values, Mapping) or set(values) != {"url", "matchers"} or not isinstance(values["matchers"], list):
-            raise Usage(f"{self.path}: alertmanager needs url and matchers", why=line, hint=edit)
+            raise self._invalid("alertmanager needs url and matchers", line)
         url, matchers = str(values["url"]), tuple(map(str, values["matchers"]))
         if url.startswith(("http://", "https://")) and "@" in url:
-            raise Usage(f"{self.path}: alertmanager.url contains a password", why="use env:NAME, file:PATH or cmd:COMMAND", hint=edit)
+            raise self._invalid("alertmanager.url contains a password", "use env:NAME, file:PATH or cmd:COMMAND")
         invalid = next((matcher for matcher in matchers if not MATCHER.fullmatch(matcher)), None)
         if invalid is not None:
-            raise Usage(f"{self.path}: {invalid!a} is not a matcher", why="use LABEL=VALUE or LABEL=~REGULAR_EXPRESSION", hint=edit)
+            raise self._invalid(f"{invalid!a} is not a matcher", "use LABEL=VALUE or LABEL=~REGULAR_EXPRESSION")
         if not any("{app}" in matcher or "{namespace}" in matcher for matcher in matchers):
-            raise Usage(f"{self.path}: alertmanager.matchers would silence the alerts of every app", why=line, hint=edit)
+            raise self._invalid("alertmanager.matchers would silence the alerts of every app", line)
         return AlertmanagerSettings(url, matchers)
 
-    def command(self, program: str) -> tuple[str, ...]:
-        """The words with which `rbd` or `ceph` is run. A word can be a number, for example a port for ssh."""
-        return self.words("ceph", program)
-
     def words(self, key: str, program: str) -> tuple[str, ...]:
+        """The words with which a program is run. A word can be a number, for example a port for ssh."""
         values = self.values.get(key) or {}
         words = (values.get(program) or [program]) if isinstance(values, Mapping) else None
         if not isinstance(words, list) or not all(isinstance(word, (str, int)) for word in words):
-            why = f"{key}: {{{program}: [ssh, HOST, {program}]}}"
-            raise Usage(f"{self.path}: {key}.{program} should be a list of words", why=why, hint=f"$EDITOR {shell_word(self.path)}")
+            raise self._invalid(f"{key}.{program} should be a list of words", f"{key}: {{{program}: [ssh, HOST, {program}]}}")
         return tuple(map(str, words))
 
     def hosts(self) -> tuple[str, ...] | None:
@@ -277,21 +263,23 @@ class Settings:
             return None
         words = values.get("ssh", list(_SSH)) if isinstance(values, Mapping) and set(values) <= {"ssh", "sudo"} else None
         line = 'hosts: {ssh: [ssh, "root@{address}"]}, with sudo: true for another user, or hosts: {agent: true}'
-        edit = f"$EDITOR {shell_word(self.path)}"
         if not isinstance(words, list) or not words or not all(isinstance(word, (str, int)) for word in words):
-            raise Usage(f"{self.path}: hosts should say how the machines of K3s are reached", why=line, hint=edit)
+            raise self._invalid("hosts should say how the machines of K3s are reached", line)
         text = tuple(map(str, words))
         if Path(text[0]).name != "ssh":  # `migrate` adds options of ssh after the first word
-            raise Usage(f"{self.path}: hosts.ssh should begin with ssh", why=line, hint=edit)
+            raise self._invalid("hosts.ssh should begin with ssh", line)
         if not any(_names_machine(word) for word in text):
-            raise Usage(f"{self.path}: hosts.ssh should contain {{address}} or {{name}}, which stand for the machine", why=line, hint=edit)
+            raise self._invalid("hosts.ssh should contain {address} or {name}, which stand for the machine", line)
         sudo = values.get("sudo", False)
         if not isinstance(sudo, bool):
-            raise Usage(f"{self.path}: hosts.sudo should be true or false", why=line, hint=edit)
+            raise self._invalid("hosts.sudo should be true or false", line)
         at = next((number for number, word in enumerate(text) if Path(word).name == "sudo"), len(text))
         if text[at + 1 :] not in ((), ("-n",), ("--non-interactive",)):
-            raise Usage(f"{self.path}: hosts.ssh should have nothing after sudo", why=line, hint=edit)
+            raise self._invalid("hosts.ssh should have nothing after sudo", line)
         return (*text[:at], "sudo") if sudo or at < len(text) else text
+
+    def _invalid(self, what: str, remedy: str) -> Usage:
+        return Usage(f"{self.path}: {what}", why=remedy, hint=f"$EDITOR {shell_word(self.path)}")
 
     def _context(self, side: str) -> KubeContext:
         own = self.values.get(side, {})
@@ -326,14 +314,13 @@ def created_context(kubeconfig: Path) -> KubeContext:
     return KubeContext(str(kubeconfig), names[0], needs_option=True)
 
 
-def resolve_secret(reference: str, run: RunCommand, where: str, environ: Mapping[str, str] | None = None) -> str:
+def resolve_secret(reference: str, run: RunCommand, where: str) -> str:
     """The secret behind `env:NAME`, `file:PATH` or `cmd:COMMAND`. A secret instead of a reference is refused. No error contains either."""
     how, _, what = reference.partition(":")
-    env = os.environ if environ is None else environ
     found = ""
     match how:
         case "env":
-            found = env.get(what, "")
+            found = os.environ.get(what, "")
         case "file":
             path = Path(what).expanduser()
             require_private(path)

@@ -122,7 +122,7 @@ def test_each_settings_key_is_read(tmp_path):
     (tmp_path / "settings.yaml").write_text(yaml.safe_dump(values))
     settings = load_settings("portkey", SimpleNamespace(source_context="", target_context="", kubeconfig=""), tmp_path / "settings.yaml")
     assert settings.proxmox(lambda *_: SimpleNamespace(code=0, stdout="token")).fingerprint == "AB:CD"
-    assert [list(settings.command(program)) for program in values["ceph"]] == list(values["ceph"].values())
+    assert [list(settings.words("ceph", program)) for program in values["ceph"]] == list(values["ceph"].values())
 
 
 def test_scenarios_faults_and_worlds_exist():

@@ -226,14 +226,14 @@ def test_manual_commands_use_the_same_kubeconfig(tmp_path: Path) -> None:
 def test_command_for_rbd_is_a_list_of_words(tmp_path: Path, settings: str, expected: tuple[str, ...]) -> None:
     """The port of ssh can be a number."""
     write_settings(tmp_path, settings)
-    assert load_settings("portkey", Options(), environ={"HOME": str(tmp_path)}).command("rbd") == expected
+    assert load_settings("portkey", Options(), environ={"HOME": str(tmp_path)}).words("ceph", "rbd") == expected
 
 
 @pytest.mark.parametrize("settings", ["ceph: {rbd: ssh shire rbd}", "ceph: [ssh, shire]", "ceph: {rbd: [ssh, {shire: rbd}]}", "ceph: ssh"])
 def test_command_that_is_not_a_list_of_words_is_rejected(tmp_path: Path, settings: str) -> None:
     write_settings(tmp_path, settings)
     with pytest.raises(Usage, match=r"ceph\.rbd should be a list of words"):
-        load_settings("portkey", Options(), environ={"HOME": str(tmp_path)}).command("rbd")
+        load_settings("portkey", Options(), environ={"HOME": str(tmp_path)}).words("ceph", "rbd")
 
 
 def test_settings_can_say_how_restic_is_run(tmp_path: Path) -> None:

@@ -262,7 +262,7 @@ class Connections:
         makers = self._systems.makers
         makers["target"] = self._refuse_target
         self._systems.update({"source": end_of_k3s.Gone(), **systems})
-        self._systems["ceph"] = Ceph(self.ports.run, self.settings.command("rbd"), self.settings.command("ceph"))
+        self._systems["ceph"] = Ceph(self.ports.run, self.settings.words("ceph", "rbd"), self.settings.words("ceph", "ceph"))
         if self.make_commands is not None:
             makers["commands"] = self.make_commands
 
@@ -326,8 +326,8 @@ def repository_of(connections: Connections) -> str:
 
 def _talos(settings: Settings, ports: Ports, plan: Plan) -> System:
     return Talos(
-        ports.run, ports.clock, plan, talosctl=settings.talosctl, credentials=settings.credentials(plan.name), backup=settings.credentials_backup,
-        snapshots=settings.folder(plan.etcd_snapshots),
+        ports.run, ports.clock, plan, talosctl=settings.words("talos", "talosctl"), credentials=settings.credentials(plan.name),
+        backup=settings.credentials_backup, snapshots=settings.folder(plan.etcd_snapshots),
     )  # fmt: skip
 
 

@@ -32,12 +32,13 @@ def settings(**values: Any) -> Settings:
 
 
 @pytest.mark.parametrize("reference", ["env:PVE_TOKEN", "file:{}/token", "cmd:pass show 'portkey proxmox'"])
-def test_token_is_read_from_its_reference(reference: str, tmp_path: Path) -> None:
+def test_token_is_read_from_its_reference(reference: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A command runs without a shell."""
     (tmp_path / "token").write_text(f"{TOKEN}\n")
     (tmp_path / "token").chmod(0o600)
     command = FakeCommand()
-    assert resolve_secret(reference.format(tmp_path), command, "token", {"PVE_TOKEN": TOKEN}) == TOKEN
+    monkeypatch.setenv("PVE_TOKEN", TOKEN)
+    assert resolve_secret(reference.format(tmp_path), command, "token") == TOKEN
     assert command.argv in ([], [["pass", "show", "portkey proxmox"]])
 
 
@@ -45,7 +46,7 @@ def test_token_is_read_from_its_reference(reference: str, tmp_path: Path) -> Non
 def test_error_about_an_unreadable_token_does_not_contain_it(reference: str) -> None:
     """The same applies to a token that stands in place of a reference."""
     with pytest.raises(Usage) as raised:
-        resolve_secret(reference, FakeCommand(1), "portkey.yaml: proxmox.token", {})
+        resolve_secret(reference, FakeCommand(1), "portkey.yaml: proxmox.token")
     assert "canary" not in f"{raised.value.what} {raised.value.why} {raised.value.hint}"
     assert "portkey.yaml: proxmox.token" in raised.value.what
 

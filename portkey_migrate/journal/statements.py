@@ -65,7 +65,7 @@ SUBJECTS: Final = _select(Subjects, Subject).order_by(col(Subjects.position) < 0
 PLACES_IN_PLAN: Final = select(Subjects.kind, Subjects.name).add_columns(
     *map(col, (Subjects.method, Subjects.phase, Subjects.position, Subjects.outage))
 )
-ADD_SUBJECT: Final = insert(Subjects).values(version=0, gate="", serves="")
+ADD_SUBJECT: Final = sqlite.insert(Subjects).values(version=0, gate="", serves="").on_conflict_do_nothing()
 UPDATE_SUBJECT: Final = update(Subjects).where(_SUBJECT)
 SET_STATE: Final = UPDATE_SUBJECT.where(_its(Subjects.version)).values(version=Subjects.version + 1)
 UPDATE_SUBJECT_OF_TRANSITION: Final = update(Subjects).where(

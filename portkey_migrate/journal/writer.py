@@ -13,7 +13,7 @@ from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from types import MappingProxyType
-from typing import Literal, Self
+from typing import Any, Literal, Self
 
 from sqlalchemy import Connection
 
@@ -29,7 +29,7 @@ from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.forecasts import Forecast
 from portkey_migrate.journal.formats import stamped
 from portkey_migrate.journal.lock import Holder, is_held, locked_error
-from portkey_migrate.journal.outages import outages
+from portkey_migrate.journal.outages import is_down
 from portkey_migrate.journal.queries import Queries, T, rollback_recipe, row, subject
 from portkey_migrate.journal.read import holder_of
 from portkey_migrate.journal.restoration import MARGIN
@@ -182,55 +182,39 @@ class Journal(Queries):
         if not seeding.nothing:
             self._commits.write(seeding.write)
 
-    def set_state(self, id_: str, state: str, gate: str = "", soak_until: datetime | None = None, direction: Direction = "forward") -> Subject:
+    def set_state(self, id_: str, state: str, gate: str = "", soak_until: datetime | None = None, direction: Direction = "forward") -> None:
         """Sets the state of a subject without steps, such as a phase. The history shows it as a transition.
 
         If the state is the same, only the gate and the soak change.
         """
         now = self._clock.now()
 
-        def act(db: Connection) -> Subject:
+        def act(db: Connection) -> None:
             old = subject(db, id_)
             if old.state == state:
                 db.execute(statements.UPDATE_SUBJECT, {"its_kind": old.kind, "its_name": old.name, "gate": gate, "soak_until": when(soak_until)})
-                return subject(db, id_)
-            made = Transition(
-                *(_next(db), id_, old.state, state, direction, old.method, "", "", __version__, {}, now), ended=now, outcome="done", who=self.who
-            )
-            self._insert(db, replace(made, key=self._key(made.id)), old.version)
-            _set_subject_state(db, old, state, gate, soak_until, now, old.version)
-            return subject(db, id_)
+            else:
+                self._add_transition(db, old, state, direction, old.method, found={}, begun=now, ended=now, outcome="done")
+                _set_subject_state(db, old, state, gate, soak_until, now, old.version)
 
-        return self._commits.write(act)
+        self._commits.write(act)
 
     def add_subject(self, new: Subject) -> None:
         """Adds a subject that no plan names, unless the journal has it."""
-
-        def act(db: Connection) -> None:
-            try:
-                subject(db, new.id)
-            except KeyError:
-                place = {"method": new.method, "phase": "", "position": new.position, "outage": 0.0}
-                db.execute(statements.ADD_SUBJECT, {"kind": new.kind, "name": new.name, "state": new.state, **place})
-
-        self._commits.write(act)
+        cells = {"kind": new.kind, "name": new.name, "state": new.state, "method": new.method, "phase": "", "position": new.position, "outage": 0.0}
+        self._commits.write(lambda db: db.execute(statements.ADD_SUBJECT, cells))
 
     def record_statement(self, id_: str, state: str, stated: Statement) -> None:
         """Sets a state that the subject has reached without steps, in one commit. That ends its unfinished transition and its outage."""
         now, moves = self._clock.now(), self.transitions(id_)
-        is_down = any(outage.until is None for outage in outages(moves))
 
         def act(db: Connection) -> None:
             old = subject(db, id_)
             for move in (move for move in moves if move.ended is None):
                 values = {"its_id": move.id, "ended": when(now), "outcome": "blocked", "error": f"it is {state} without these steps"}
                 db.execute(statements.UPDATE_OPEN_TRANSITION, values)
-            number = _next(db)
-            recorded = (stated.method, self._key(number), "", __version__, dict(stated.found), now)
-            begun = Transition(number, id_, old.state, state, "forward", *recorded)
-            self._insert(db, replace(begun, ended=now, outcome="done", who=self.who, guarantee=dict(stated.guarantee)), old.version)
-            if is_down:
-                db.execute(statements.UPDATE_TRANSITION, {"its_id": number, "down_to": when(now)})
+            recorded = {"found": stated.found, "guarantee": stated.guarantee, "down_to": now if is_down(moves) else None}
+            number = self._add_transition(db, old, state, "forward", stated.method, begun=now, ended=now, outcome="done", **recorded).id
             if stated.recipe is not None:
                 db.execute(statements.ADD_RECIPE, {"transition": number, "recipe": text(stamped(stated.recipe))})
             db.execute(statements.UPDATE_SUBJECT_OF_TRANSITION, {"its_id": number, "serves": stated.serves})
@@ -270,21 +254,13 @@ class Journal(Queries):
                 raise JournalUnusable(f"{subject_id} is {current.state}, not {leaves}", why="another process has changed its state")
             if direction == "back":
                 db.execute(statements.END_AS_ROLLED_BACK, {"its_subject": subject_id, "ended": when(now), "error": why})
-            id_ = _next(db)
-            made = Transition(
-                *(id_, subject_id, leaves, reaches, direction, method, self._key(id_), plan_hash, __version__, found, now),
-                of=of,
-                by_itself=by_itself,
-                why=why,
-                who=self.who,
-                guarantee=guarantee,
-            )
-            self._insert(db, made, current.version)
+            recorded = {"plan_hash": plan_hash, "found": found, "guarantee": guarantee, "of": of, "by_itself": by_itself, "why": why}
+            made = self._add_transition(db, current, reaches, direction, method, begun=now, **recorded)
             db.execute(statements.UPDATE_LOCK, {"doing": f"{subject_id}, {leaves} -> {reaches}"})
             if rows:
-                db.execute(statements.ADD_ROW, [_cells_of(new, id_, n) for n, new in enumerate(rows, 1)])
+                db.execute(statements.ADD_ROW, [_cells_of(new, made.id, n) for n, new in enumerate(rows, 1)])
             if recipe is not None and (stored := text(stamped(recipe))) != rollback_recipe(db, subject_id):
-                db.execute(statements.ADD_RECIPE, {"transition": id_, "recipe": stored})
+                db.execute(statements.ADD_RECIPE, {"transition": made.id, "recipe": stored})
             return made
 
         return self._commits.write(act)
@@ -487,13 +463,15 @@ class Journal(Queries):
     def _set_meta(self, name: str, value: str) -> None:
         self._commits.write(lambda db: db.execute(statements.SET_META, {"name": name, "value": value}), ("meta",))
 
-    def _key(self, id_: int) -> str:
-        return f"{key_prefix(self.lineage)}-{id_}"
-
-    def _insert(self, db: Connection, move: Transition, version: int) -> None:
-        values = {**vars(move), "by_itself": int(move.by_itself), "down_from": None, "down_to": None}
-        values |= {"found": text(stamped(move.found)), "guarantee": text(move.guarantee), "begun": when(move.begun), "ended": when(move.ended)}
-        db.execute(statements.ADD_TRANSITION, {**values, "version": version})
+    def _add_transition(self, db: Connection, old: Subject, reaches: str, direction: Direction, method: str, **fields: Any) -> Transition:
+        """Adds the transition with which a subject leaves its present state. `fields`: the others of `Transition`."""
+        id_ = _next(db)
+        fields = {"key": f"{key_prefix(self.lineage)}-{id_}", "plan_hash": "", "tool_version": __version__, "who": self.who, **fields}
+        move = Transition(id_, old.id, old.state, reaches, direction, method, **fields)
+        cells = {**vars(move), "by_itself": int(move.by_itself), "found": text(stamped(move.found)), "guarantee": text(move.guarantee)}
+        times = {"begun": when(move.begun), "ended": when(move.ended), "down_to": when(move.down_to)}
+        db.execute(statements.ADD_TRANSITION, {**cells, **times, "version": old.version})
+        return move
 
 
 def _next(db: Connection) -> int:

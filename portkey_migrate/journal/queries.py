@@ -94,7 +94,10 @@ class Queries:
     def row(self, transition_id: int, n: int) -> Row:
         """Raises KeyError if it does not exist."""
         with self._read() as db:
-            return row(db, transition_id, n)
+            cells = db.execute(statements.ROW, {"its_transition": transition_id, "its_n": n}).first()
+        if cells is None:
+            raise KeyError((transition_id, n))
+        return from_cells(Row, cells)
 
     def rows(self, transition_id: int) -> list[Row]:
         """All rows of a transition, in order."""
@@ -201,11 +204,3 @@ def subject(db: Connection, id_: str) -> Subject:
 
 def rollback_recipe(db: Connection, subject_id: str) -> str:
     return db.scalar(statements.NEWEST_RECIPE, {"its_subject": subject_id}) or ""
-
-
-def row(db: Connection, transition_id: int, n: int) -> Row:
-    """Raises KeyError if it does not exist."""
-    cells = db.execute(statements.ROW, {"its_transition": transition_id, "its_n": n}).first()
-    if cells is None:
-        raise KeyError((transition_id, n))
-    return from_cells(Row, cells)

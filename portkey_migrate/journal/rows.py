@@ -261,14 +261,10 @@ def from_cells(row: type[R], cells: Sequence[Any]) -> R:
     return row(**{name: decoders[name](cell) if name in decoders else cell for name, cell in named if cell is not None})
 
 
-def columns(row: type[R]) -> str:
-    """The columns of a row for a SELECT. They are quoted because `transition` and `check` are words of SQL."""
-    return ", ".join(f'"{name}"' for name in column_names(row))
-
-
 def select(db: sqlite3.Connection, row: type[R], rest: str = "", values: Sequence[Any] | Mapping[str, Any] = ()) -> list[R]:
     """The rows of a table. `rest`: the part of the SELECT after the name of the table."""
-    return [from_cells(row, cells) for cells in db.execute(f"SELECT {columns(row)} FROM {row.table} {rest}", values)]
+    columns = ", ".join(f'"{name}"' for name in column_names(row))  # quoted because `transition` and `check` are words of SQL
+    return [from_cells(row, cells) for cells in db.execute(f"SELECT {columns} FROM {row.table} {rest}", values)]
 
 
 class Position(NamedTuple):

@@ -30,7 +30,7 @@ from portkey_migrate.journal.forecasts import Forecast
 from portkey_migrate.journal.formats import stamped
 from portkey_migrate.journal.lock import Holder, is_held, locked_error
 from portkey_migrate.journal.outages import is_down
-from portkey_migrate.journal.queries import Queries, T, rollback_recipe, row, subject
+from portkey_migrate.journal.queries import Queries, T, rollback_recipe, subject
 from portkey_migrate.journal.read import holder_of
 from portkey_migrate.journal.restoration import MARGIN
 from portkey_migrate.journal.rows import (
@@ -345,16 +345,16 @@ class Journal(Queries):
         self._commits.hold(statements.SET_REPLY, {**_its_attempt(row), "reply": reply_, "doubt_until": when(doubt_until)})
         return replace(row, reply=reply_, doubt_until=doubt_until or row.doubt_until)
 
-    def done(self, row: Row, change: Change | None, result: CheckResult, undo: tuple[Change, ...] = ()) -> Row:
+    def done(self, row: Row, change: Change | None, result: CheckResult) -> Row:
         """Marks a row as done. If a check runs again after a crash, its later result replaces the first. Written with the next commit."""
         now = self._clock.now()
-        undone = None if change is None and row.change is None else undo_text(undo)
+        undone = None if change is None and row.change is None else undo_text(())
         values = {**_its_attempt(row), "change": change_text(change), "undo": undone, "result": result_text(result), "done_at": when(now)}
         self._commits.hold(statements.SET_DONE, values)
         what, _, where = str(row.item.get("effect", "")).partition(":")
         if what == "serves":  # an app without an Ingress has no route
             self._commits.hold(statements.UPDATE_SUBJECT_OF_TRANSITION, {"its_id": row.transition, "serves": where})
-        return replace(row, change=row.change or change, undo=undo if row.change is None else row.undo, result=result, done_at=now)
+        return replace(row, change=row.change or change, result=result, done_at=now)
 
     def record_uid(self, transition: int, n: int, ref: Ref, uid: str) -> None:
         """Records a uid with the next commit. A known uid is not recorded again."""
@@ -372,14 +372,10 @@ class Journal(Queries):
         """Records the operator's statement that the call of this row was successful, or that it was not and has to be repeated."""
         now = when(self._clock.now())
         result = CheckResult("ok", {"resolved_as": as_, "by": who}, f"{who} has recorded the step as {as_}")
-
-        def act(db: Connection) -> Row:
-            stored, done_at = (result_text(result), now) if as_ == "done" else (None, None)
-            values = {"its_transition": transition_id, "its_n": n, "reply": f"resolved {as_} by {who}", "result": stored, "done_at": done_at}
-            require_one_row(db.execute(statements.RESOLVE, values), self._commits.path)
-            return row(db, transition_id, n)
-
-        return self._commits.write(act)
+        stored, done_at = (result_text(result), now) if as_ == "done" else (None, None)
+        values = {"its_transition": transition_id, "its_n": n, "reply": f"resolved {as_} by {who}", "result": stored, "done_at": done_at}
+        self._commits.write(lambda db: require_one_row(db.execute(statements.RESOLVE, values), self._commits.path))
+        return self.row(transition_id, n)
 
     # ---- copies and restores. All that they record is in `meta`, which earlier versions ignore ----
 

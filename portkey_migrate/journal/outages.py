@@ -6,19 +6,19 @@ An outage usually spans several transitions: it begins in the one to `quiesced` 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
 
+@dataclass
 class Outage:
     """One outage of one subject."""
 
-    def __init__(self, began: Any, since: datetime) -> None:
-        """`began`: the transition that began it."""
-        self.since = since
-        self.until: datetime | None = None  # None: users are still down
-        self.began = began
-        self.ended = began  # the transition that ended it, or the latest one so far
+    began: Any  # the transition that began it
+    ended: Any  # the transition that ended it, or the latest one so far
+    since: datetime
+    until: datetime | None = None  # None: users are still down
 
     def seconds(self, now: datetime | None = None) -> float:
         """Its duration, up to `now` if it has not ended."""
@@ -29,15 +29,11 @@ class Outage:
 def outages(transitions: Sequence[Any]) -> list[Outage]:
     """All outages, the oldest first. `transitions`: all of one subject, the oldest first."""
     out: list[Outage] = []
-    open_: Outage | None = None
     for move, since, until in _times(transitions):
-        if open_ is None and since is not None:
-            open_ = Outage(move, since)
-            out.append(open_)
-        if open_ is not None:
-            open_.ended, open_.until = move, until
-            if until is not None:
-                open_ = None
+        if out and out[-1].until is None:
+            out[-1].ended, out[-1].until = move, until
+        elif since is not None:
+            out.append(Outage(move, move, since, until))
     return out
 
 

@@ -103,7 +103,7 @@ class Secrets:
     def __init__(self):
         self.objects, self.requests, self.breaks_at, self._versions = {}, 0, 0, count(1)
 
-    def call_once(self, method, path, body, _content, _timeout):
+    def call_once(self, method, path, body, _timeout):
         self.requests += 1
         if self.requests == self.breaks_at:
             raise RequestFailed("connection reset", timed_out=False)

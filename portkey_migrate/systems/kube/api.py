@@ -19,7 +19,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import drain, helm_values, kubectl_commands, operation, relay, secret
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
 from portkey_migrate.systems.kube.container_log import ContainerLogs
-from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, HttpClient, RequestFailed
+from portkey_migrate.systems.kube.http_client import ApiReply, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.questions import KubeQuestions
 from portkey_migrate.systems.settings import KubeContext
 
@@ -176,9 +176,9 @@ class Kube(KubeQuestions, ContainerLogs):
 
     # ---- changes ----
 
-    def call_once(self, method: str, path: str, body: Mapping[str, Any] | None, content: str, timeout: float) -> ApiReply:
+    def call_once(self, method: str, path: str, body: Mapping[str, Any] | None, timeout: float) -> ApiReply:
         """Sends a request that no step records, about an object of `migrate` itself. Returns any status, or raises `RequestFailed`."""
-        return self._client.call(method, path, body=body, content=content, timeout=timeout)
+        return self._client.call(method, path, body=body, timeout=timeout)
 
     def send(self, change: Change, seen: Observation, token: str) -> str:
         with self._lock:
@@ -193,7 +193,7 @@ class Kube(KubeQuestions, ContainerLogs):
             return ""
         if ref.kind == relay.KIND:
             patched, name, body = relay.request(change, seen, token)
-            self._write(ref, "PATCH", self.kind(patched).path(ref.namespace, name), body, headers, MERGE_PATCH)
+            self._write(ref, "PATCH", self.kind(patched).path(ref.namespace, name), body, headers)
             return ""
         kind = self.kind("Application" if ref.kind == "Operation" else ref.kind)
         path = kind.path(ref.namespace, ref.name)
@@ -209,7 +209,7 @@ class Kube(KubeQuestions, ContainerLogs):
                 subresource = (
                     "/scale" if kubectl_commands.is_scale(ref.kind, fields) else "/status" if set(fields) in ({LAST_RUN}, {"status"}) else ""
                 )
-                self._write(ref, "PATCH", path + subresource, patch, headers, MERGE_PATCH)
+                self._write(ref, "PATCH", path + subresource, patch, headers)
             case "delete":
                 options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": seen.uid}, "propagationPolicy": "Background"}
                 self._write(ref, "DELETE", path, options, headers)
@@ -243,11 +243,9 @@ class Kube(KubeQuestions, ContainerLogs):
             tried = path
         raise self._not_served(name)
 
-    def _write(
-        self, ref: Ref, method: str, path: str, body: Mapping[str, Any], headers: Mapping[str, str], content: str = "application/json"
-    ) -> ApiReply:
+    def _write(self, ref: Ref, method: str, path: str, body: Mapping[str, Any], headers: Mapping[str, str]) -> ApiReply:
         try:
-            reply = self._client.call(method, path, body=body, headers=headers, content=content, timeout=WRITE)
+            reply = self._client.call(method, path, body=body, headers=headers, timeout=WRITE)
         except RequestFailed as error:
             raise NoReply(f"{method} {ref}: {error.why}") from None
         if not reply.ok:

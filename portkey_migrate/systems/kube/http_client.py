@@ -28,18 +28,18 @@ from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 from urllib3.util.ssl_match_hostname import CertificateError
 
 from portkey_migrate import __version__
-from portkey_migrate.core.errors import NoKubeconfig
+from portkey_migrate.core.errors import NoKubeconfig, NoReply
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.systems.kube.access import Access
 from portkey_migrate.systems.local import log
 
 CONNECT = 5.0  # seconds to open a connection
 _UNQUOTED = "/?%:@!$&'()*+,;=~"  # characters that are not quoted; the path of an app can contain a query and quoted characters
-MERGE_PATCH = "application/merge-patch+json"
+_MERGE_PATCH = "application/merge-patch+json"
 _UNAUTHORIZED = 401
 
 
-class RequestFailed(Exception):
+class RequestFailed(NoReply):
     """There was no complete reply: the request timed out, or the connection was refused or broken."""
 
     def __init__(self, why: str, *, timed_out: bool) -> None:
@@ -118,10 +118,10 @@ class HttpClient:
         query: Mapping[str, str] | None = None,
         body: Mapping[str, Any] | None = None,
         headers: Mapping[str, str] | None = None,
-        content: str = "application/json",
         timeout: float,
     ) -> ApiReply:
         """Sends one request and returns its complete reply, or raises `RequestFailed`. `timeout`: seconds without data."""
+        content = _MERGE_PATCH if method == "PATCH" else "application/json"
         all_headers = {**(headers or {}), **({"Content-Type": content} if body is not None else {})}
         try:
             response = self._send(method, path, query or {}, body, all_headers, timeout)

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, OWN_NAMESPACE
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
 from portkey_migrate.systems.kube.catalog import url
-from portkey_migrate.systems.kube.http_client import MERGE_PATCH, RequestFailed
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
@@ -102,12 +101,7 @@ class JournalSecrets:
 
     def _call(self, method: str, name: str, body: Mapping[str, Any] | None = None) -> Mapping[str, Any] | None:
         """The object, or None if it does not exist."""
-        try:
-            reply = self._kube.call_once(
-                method, url("Secret", OWN_NAMESPACE, name), body, MERGE_PATCH if method == "PATCH" else "application/json", _TIMEOUT
-            )
-        except RequestFailed as error:
-            raise NoReply(error.why) from None
+        reply = self._kube.call_once(method, url("Secret", OWN_NAMESPACE, name), body, _TIMEOUT)
         if reply.ok or reply.status == HTTPStatus.NOT_FOUND:
             return reply.json if reply.ok else None
         if reply.status == HTTPStatus.FORBIDDEN:

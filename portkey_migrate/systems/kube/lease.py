@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.core.cluster.names import LEASE, OWN_NAMESPACE
 from portkey_migrate.core.errors import Conflict, NoReply, SendRefused
 from portkey_migrate.systems.kube.catalog import url
-from portkey_migrate.systems.kube.http_client import MERGE_PATCH, ApiReply, RequestFailed
+from portkey_migrate.systems.kube.http_client import ApiReply
 from portkey_migrate.systems.kube.journal_secrets import parse_position, position_text
 
 if TYPE_CHECKING:
@@ -84,11 +84,7 @@ class LeaseApi:
 
     def _call(self, method: str, name: str, body: Mapping[str, Any] | None = None) -> ApiReply:
         """Returns a 2xx or a 404."""
-        content = MERGE_PATCH if method == "PATCH" else "application/json"
-        try:
-            reply = self.kube.call_once(method, url("Lease", OWN_NAMESPACE, name), body, content, _TIMEOUT)
-        except RequestFailed as error:
-            raise NoReply(error.why) from None
+        reply = self.kube.call_once(method, url("Lease", OWN_NAMESPACE, name), body, _TIMEOUT)
         with suppress(ValueError, TypeError):  # a proxy can leave out the header
             self._server_is_ahead = parsedate_to_datetime(reply.date) - self._clock.now()
         if reply.ok or reply.status == HTTPStatus.NOT_FOUND:

@@ -67,13 +67,13 @@ class Kube:
         self.loses_reply_to = ""  # a method, once
         self.before = {}  # a method → what happens once, just before its request arrives
 
-    def call_once(self, method, path, body, content, timeout):
+    def call_once(self, method, path, body, timeout):
         self.home.requests.append((self.side, method))
         if self.is_silent:
             self.home.now += timeout
             raise RequestFailed("timed out", timed_out=True)
         self.before.pop(method, lambda: None)()
-        headers = {"Authorization": "Bearer t", "Content-Type": content}
+        headers = {"Authorization": "Bearer t", "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
         response = handle(self.home, self.side, Request.of(method, path, headers, json.dumps(body).encode() if body else b""))
         if self.loses_reply_to == method:
             self.loses_reply_to = ""

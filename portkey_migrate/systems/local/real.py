@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import getpass
 import os
 import secrets
@@ -66,18 +65,18 @@ def _write_input(pipe: IO[bytes], text: str) -> None:
 def _attend(process: subprocess.Popen[bytes], ends: float, attended: Attended) -> int:
     """Passes on the output until the command ends. Returns 0, or the status for the reason why it was interrupted."""
     assert process.stdout is not None  # noqa: S101 (a pipe)
-    lines, reason, killed_at = _Lines(attended), 0, 0.0
+    rest, reason, killed_at = b"", 0, 0.0
     with selectors.DefaultSelector() as selector:
         selector.register(process.stdout, selectors.EVENT_READ)
         while True:
             ended = process.poll() is not None  # its output can stay open in a process that it left in the background
             if selector.select(0 if ended else _TICK):
                 data = os.read(process.stdout.fileno(), 1 << 16)
-                lines.feed(data)
+                rest = _pass_on(rest + (data or b"\n"), attended)
                 if not data:
                     selector.unregister(process.stdout)
             elif ended:
-                lines.feed(b"")
+                _pass_on(rest + b"\n", attended)
                 return reason
             else:
                 attended.output("")
@@ -89,20 +88,12 @@ def _attend(process: subprocess.Popen[bytes], ends: float, attended: Attended) -
                 os.killpg(process.pid, signal.SIGKILL)
 
 
-class _Lines:
-    """Splits the output into lines. A progress bar ends its lines with a carriage return."""
-
-    def __init__(self, attended: Attended) -> None:
-        self._attended, self._rest = attended, ""
-        self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
-
-    def feed(self, data: bytes) -> None:
-        """Passes on all complete lines. Without data, also the last one."""
-        *lines, self._rest = (self._rest + self._decoder.decode(data, final=not data)).replace("\r", "\n").split("\n")
-        if not data:
-            lines, self._rest = [*lines, self._rest], ""
-        for line in filter(None, lines):
-            self._attended.output(line)
+def _pass_on(output: bytes, attended: Attended) -> bytes:
+    """Passes on all complete lines, and returns the rest. A progress bar ends its lines with a carriage return."""
+    *lines, rest = output.replace(b"\r", b"\n").split(b"\n")
+    for line in filter(None, lines):
+        attended.output(line.decode(errors="replace"))
+    return rest
 
 
 # ---- the ports ----

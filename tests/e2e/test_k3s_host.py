@@ -83,5 +83,5 @@ def test_timer_of_apt_is_found_and_stopped(hosts, k3s_host):
     [(("root",), ""), (("admin", "sudo"), ""), (("admin",), "the user has the id 1000"), (("guest", "sudo"), "sudo: a password is required")],
 )
 def test_a_machine_is_reachable_only_with_the_rights_of_root(k3s_host, tmp_path, login, reason):
-    reply = connect(k3s_host, tmp_path, *login).access(name_of(k3s_host), timeout=60)
-    assert (reply["reachable"], reply["reason"]) == (not reason, reason)
+    found, _fix = connect(k3s_host, tmp_path, *login).obstacle(name_of(k3s_host), timeout=60)
+    assert found == reason

@@ -102,7 +102,7 @@ def test_versions_that_talos_would_refuse_after_the_drain_are_refused_before(ope
 def test_card_with_dhcp_keeps_it(operator):
     cards = [{"mac": f"bc:24:11:00:00:0{number}", "mtu": 0, "dhcp": number == 3, "addresses": [], "routes": []} for number in (2, 3)]
     setup = Setup.of(operator.plan.nodes["metal2"], operator.plan, address="192.168.0.12/24", mac="bc:24:11:00:00:02", disk="/dev/sda")
-    assert operator.systems["talos"].validate(replace(setup, cards=tuple(cards))) == {"valid": True, "reason": ""}
+    assert operator.systems["talos"].refusal_of(replace(setup, cards=tuple(cards))) == ""
     assert generated(operator, cards=cards)["DHCPv4Config"]["name"] == "net1"
 
 

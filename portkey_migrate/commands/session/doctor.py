@@ -207,9 +207,9 @@ class Examination:
     def _machine(self, name: str, address: str, role: str) -> CheckResult:
         how = "the QEMU guest agent" if self.connections.settings.hosts() is None else "ssh"
         hosts, machine = cast("Hosts", self.connections.system("hosts")), f"{name}@{address}"
-        reply = hosts.access(machine, timeout=LIMIT)
-        if not reply["reachable"]:
-            return block(f"{address}: {reply['reason']}", reply["fix"])
+        reason, fix = hosts.obstacle(machine, timeout=LIMIT)
+        if reason:
+            return block(f"{address}: {reason}", fix)
         service = hosts.service(machine, role=role)
         return ok(f"root on {address} through {how}; {service.unit} runs K3s")
 

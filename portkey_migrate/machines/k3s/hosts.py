@@ -205,9 +205,9 @@ def k3s_service_can_be_controlled(context: Context) -> CheckResult:
 
 def _service(context: Context, node: Node) -> CheckResult:
     host = machine_of(context, node.name)
-    access = hosts_of(context).access(host, timeout=_TIMEOUT)
-    if not access["reachable"]:
-        return block(f"{node.name} does not run commands as root: {access['reason']}", access["fix"], cluster="source")
+    reason, fix = hosts_of(context).obstacle(host, timeout=_TIMEOUT)
+    if reason:
+        return block(f"{node.name} does not run commands as root: {reason}", fix, cluster="source")
     service, machine = service_of(context, node.name), context.machine
     if service.fixed_server and machine is not None and machine.etcd and machine.other_servers and node.method != STOPPED_NODE:
         return block(

@@ -98,8 +98,8 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
     if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
         return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
-    results = {node.name: talos_of(context).validate(_setup(context, node)) for node in nodes}
-    invalid = {name: result["reason"] for name, result in results.items() if not result["valid"]}
+    results = {node.name: talos_of(context).refusal_of(_setup(context, node)) for node in nodes}
+    invalid = {name: reason for name, reason in results.items() if reason}
     values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
     if invalid:
         why = "; ".join(f"{name}: {reason}" for name, reason in invalid.items())

@@ -25,7 +25,7 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
-from typing import Any, NamedTuple, TypedDict, cast
+from typing import Any, NamedTuple, cast
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import UPDATE_TIMERS
@@ -63,14 +63,6 @@ class Machine(NamedTuple):
         """The machine of a `Ref`. Its name and its address are used in commands, so both are checked."""
         name, _, address = namespace.partition("@")
         return cls(_checked_name(name), str(ip_address(address)))
-
-
-class RootAccess(TypedDict):
-    """Whether commands run as root on a machine, and if not, why."""
-
-    reachable: bool
-    reason: str
-    fix: str
 
 
 def ssh_command(words: Sequence[str], machine: Machine, line: str) -> list[str]:
@@ -145,9 +137,21 @@ class Hosts:
         """A machine has no watch, so this only waits a second."""
         self._sleep(min(timeout, _POLL_INTERVAL))
 
-    def access(self, machine: str, *, timeout: float) -> RootAccess:
-        reason, fix = self._obstacle(Machine.of(machine), timeout)
-        return {"reachable": not reason, "reason": reason, "fix": fix}
+    def obstacle(self, machine: str, *, timeout: float) -> tuple[str, str]:
+        """Why commands do not run as root on a machine, and the remedy. Both are empty if they do."""
+        ran = self._run_read(Machine.of(machine), "id -u", timeout)
+        *greeting, user = ran.stdout.splitlines() or [""]
+        if self._login is None and ran.code:
+            return _last_line(ran), "start qemu-guest-agent on the machine, allow it guest-exec, and give the token VM.GuestAgent.Unrestricted"
+        if ran.code in _NO_REPLY:  # run by hand, ssh shows an unknown host key and asks
+            return _last_line(ran), shell_line(self.command(machine, "true"))
+        if ran.code:
+            return _last_line(ran), "let the user run sudo without a password (NOPASSWD in /etc/sudoers.d), or log in as root"
+        if user != "0":
+            return f"the user has the id {user[:20]}", "add `sudo: true` to `hosts:` in the settings, or log in as root"
+        if greeting:
+            return "the login shell prints text of its own", "let the user's .bashrc print only in interactive shells"
+        return "", ""
 
     def service(self, machine: str, *, role: str) -> K3sService:
         """The service that runs K3s. `role`: server or agent."""
@@ -157,9 +161,9 @@ class Hosts:
         """The output of a line that changes nothing. Raises `Unreachable` if the line fails."""
         return self._output(Machine.of(machine), line)
 
-    def command(self, machine: str, line: str) -> Sequence[str]:
+    def command(self, machine: str, line: str) -> builtins.list[str]:
         """The words with which the operator runs a line."""
-        return self._by_hand(Machine.of(machine), line)
+        return ssh_command(self._login or ROOT_LOGIN, Machine.of(machine), line)
 
     # ---- changes ----
 
@@ -179,7 +183,6 @@ class Hosts:
         return change.ref.name if change.ref.kind == "Database" else ""
 
     def manual_commands(self, change: Change) -> builtins.list[builtins.list[str]]:
-        machine = Machine.of(change.ref.namespace)
         match change.ref.kind:
             case "Unit":
                 lines = [command(change), f"systemctl status {change.ref.name}"]
@@ -189,12 +192,9 @@ class Hosts:
                 lines = [mounts.command(change)]
             case _:  # a snapshot is kept, so no rollback has a command for it
                 lines = []
-        return [self._by_hand(machine, line) for line in lines]
+        return [self.command(change.ref.namespace, line) for line in lines]
 
     # ---- helpers ----
-
-    def _by_hand(self, machine: Machine, line: str) -> builtins.list[str]:
-        return ssh_command(self._login or ROOT_LOGIN, machine, line)
 
     def _run_read(self, machine: Machine, line: str, timeout: float) -> CommandResult:
         """For Proxmox, each command of the guest agent is a change, which it refuses while the VM boots. A read can simply be repeated."""
@@ -203,27 +203,11 @@ class Hosts:
         except (SendRefused, NoReply, Conflict) as error:
             return CommandResult(_NO_CONNECTION, "", str(error))
 
-    def _obstacle(self, machine: Machine, timeout: float) -> tuple[str, str]:
-        """Why commands do not run as root on a machine, and the remedy. Both are empty if they do."""
-        ran = self._run_read(machine, "id -u", timeout)
-        *greeting, user = ran.stdout.splitlines() or [""]
-        if self._login is None and ran.code:
-            return _last_line(ran), "start qemu-guest-agent on the machine, allow it guest-exec, and give the token VM.GuestAgent.Unrestricted"
-        if ran.code in _NO_REPLY:  # run by hand, ssh shows an unknown host key and asks
-            return _last_line(ran), shell_line(self._by_hand(machine, "true"))
-        if ran.code:
-            return _last_line(ran), "let the user run sudo without a password (NOPASSWD in /etc/sudoers.d), or log in as root"
-        if user != "0":
-            return f"the user has the id {user[:20]}", "add `sudo: true` to `hosts:` in the settings, or log in as root"
-        if greeting:
-            return "the login shell prints text of its own", "let the user's .bashrc print only in interactive shells"
-        return "", ""
-
     def _output(self, machine: Machine, line: str) -> str:
         """The output of a command that changes nothing."""
         ran = self._run_read(machine, line, _READ)
         if ran.code in _NO_REPLY:
-            hint = "migrate doctor" if self._login is None else shell_line(self._by_hand(machine, "true"))
+            hint = "migrate doctor" if self._login is None else shell_line(self.command(str(machine), "true"))
             raise Unreachable(f"{machine.name} cannot be reached", why=_last_line(ran), hint=hint)
         if ran.code:
             raise Unreachable(f"{machine.name} cannot be read", why=_last_line(ran), hint="migrate doctor")

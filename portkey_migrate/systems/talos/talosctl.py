@@ -106,11 +106,6 @@ _NO_CONNECTION = ("while dialing", "DeadlineExceeded")
 _PANIC_IN_DIFFERENCE = "code = Internal desc = runtime error: index out of range"
 
 
-class Validation(TypedDict):
-    valid: bool
-    reason: str
-
-
 class MachineStatus(TypedDict):
     stage: str  # `absent` if Talos does not answer
     ready: bool
@@ -208,13 +203,14 @@ class Talosctl:
             raise SendRefused(ran.code, "talosctl", error_line(ran))
         return ran.stdout
 
-    def validate(self, setup: Setup) -> Validation:
+    def refusal_of(self, setup: Setup) -> str:
+        """Why Talos refuses this machine configuration; "" if it is valid."""
         try:
             configuration = self.configuration(setup)
         except SendRefused as error:
-            return {"valid": False, "reason": error.message}
+            return error.message
         ran = self.run(["validate", "--config", "/dev/stdin", "--mode", "metal"], WRITE, configuration)
-        return {"valid": ran.code == 0, "reason": error_line(ran) if ran.code else ""}
+        return error_line(ran) if ran.code else ""
 
     def running_configuration(self, address: str) -> list[Mapping[str, Any]]:
         """The documents that a machine runs with. They contain its secrets, so no error quotes them."""

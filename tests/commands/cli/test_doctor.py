@@ -78,9 +78,7 @@ def test_usb_device_of_an_app_needs_its_mapping(tmp_path: Path, repo: Path) -> N
 
 
 def test_machine_with_an_unknown_host_key_gets_the_command_that_shows_it(tmp_path: Path, repo: Path) -> None:
-    hosts = SimpleNamespace(
-        access=lambda *_, **__: {"reachable": False, "reason": "Host key verification failed.", "fix": "ssh root@192.168.0.13 true"}
-    )
+    hosts = SimpleNamespace(obstacle=lambda *_, **__: ("Host key verification failed.", "ssh root@192.168.0.13 true"))
     result = examination(tmp_path, repo, hosts=hosts)._machine("metal2", "192.168.0.13", "server")
     assert (result.verdict, result.fix) == ("block", "ssh root@192.168.0.13 true")
     assert "Host key verification failed" in result.message

@@ -93,7 +93,7 @@ FAULTS: list[tuple[str, Fault, str]] = [
     ("permissions-suffice", lambda h: h.source.denied.add(("delete", "Node")), "delete Node in the cluster on the source"),
     ("permissions-suffice", lambda h: h.target.denied.add(("patch", "Node")), "patch Node in the cluster on the target"),  # for a rollback
     ("permissions-suffice", lambda h: h.answers.update(privileges={"/vms/104": ["VM.Audit"]}), "VM.PowerMgmt in Proxmox"),
-    ("k3s-service-can-be-controlled", lambda h: h.answers.update(access={"reachable": False, "reason": "id 1000", "fix": ""}), "id 1000"),
+    ("k3s-service-can-be-controlled", lambda h: h.answers.update(obstacle=("id 1000", "")), "id 1000"),
     ("k3s-service-can-be-controlled", lambda h: h.answers.update(service=K3sService(fixed_server="/etc/zzz.yaml")), "/etc/zzz.yaml"),
     ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "192.168.0.13"), "which is metal2"),
     ("k3s-api-is-elsewhere", lambda h: reach_api_at(h, "k3s.lan", "192.168.0.13"), "https://k3s.lan:6443, which is metal2"),

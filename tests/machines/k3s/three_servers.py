@@ -74,7 +74,7 @@ class Home:
             "has_iso": True,
             "privileges": {"/vms/104": privileges_for([("patch", "VM"), ("patch", "VMConfig")]), "/storage/local-lvm": ["Datastore.AllocateSpace"]},
             "vms": {"104": {"name": "metal2", "node": "gondor"}},
-            "access": {"reachable": True},
+            "obstacle": ("", ""),
             "service": K3sService(),
             "command": ["ssh"],
         }

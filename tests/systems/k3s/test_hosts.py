@@ -250,7 +250,7 @@ def test_guest_agent_of_a_booting_vm_is_waited_for() -> None:
     hosts = Hosts(over_guest_agent(refuse, {"metal2": 104}), lambda _: None, SnapshotCopies(None), None)
     with pytest.raises(Unreachable, match="metal2 cannot be reached"):
         hosts.read(UNIT)
-    assert "start qemu-guest-agent" in hosts.access(MACHINE, timeout=5)["fix"]
+    assert "start qemu-guest-agent" in hosts.obstacle(MACHINE, timeout=5)[1]
 
 
 @pytest.mark.parametrize(
@@ -264,9 +264,9 @@ def test_guest_agent_of_a_booting_vm_is_waited_for() -> None:
     ],
 )
 def test_machine_without_root_gets_a_remedy(ran: CommandResult, fix: str) -> None:
-    reply = Hosts(lambda *_: ran, lambda _: None, SnapshotCopies(None), ("ssh", "admin@{address}")).access(MACHINE, timeout=5)
-    assert reply["reachable"] == (not fix)
-    assert reply["fix"].startswith(fix)
+    reason, remedy = Hosts(lambda *_: ran, lambda _: None, SnapshotCopies(None), ("ssh", "admin@{address}")).obstacle(MACHINE, timeout=5)
+    assert bool(reason) == bool(fix)
+    assert remedy.startswith(fix)
 
 
 def test_rollback_runbook_logs_in_as_the_settings_say() -> None:

@@ -50,12 +50,9 @@ def parse_version(text: str) -> str:
 
 def parse_resources(text: str) -> Iterator[Mapping[str, Any]]:
     """The objects of `talosctl get -o json`: one after the other, not a list."""
-    decoder, at = json.JSONDecoder(), 0
-    while at < len(text):
-        if text[at].isspace():
-            at += 1
-            continue
-        found, at = decoder.raw_decode(text, at)
+    while text := text.lstrip():
+        found, end = json.JSONDecoder().raw_decode(text)
+        text = text[end:]
         yield found
 
 

@@ -18,7 +18,7 @@ from portkey_migrate.core.model.results import block as failed
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.queries import Queries, ReadOnlyJournal
 from portkey_migrate.journal.read import comparable_text, history, load
-from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Transition
+from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Statement, Subject, Transition
 from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.kinds import lifecycle
 from tests.support.fake_clock import FakeClock
@@ -252,6 +252,21 @@ def test_change_of_state_without_steps_is_in_the_history(journal: Journal, state
     assert [(entry.move.transition.leaves, entry.move.transition.reaches, entry.move.transition.who) for entry in entries if entry.move] == [
         ("pending", "open", "anna")
     ]
+
+
+def test_statement_ends_the_unfinished_move_and_its_outage(journal: Journal, begin: Begin) -> None:
+    move = begin(journal)
+    journal.record_outage_start(move.id, move.begun)
+    journal.record_statement("app/a", "committed", Statement("adopted", serves="target"))
+    unfinished, stated = journal.transitions("app/a")
+    assert (unfinished.outcome, stated.outcome, stated.down_to) == ("blocked", "done", stated.begun)
+    assert journal.subject("app/a").state == "committed"
+
+
+def test_subject_that_is_added_again_keeps_its_state(journal: Journal) -> None:
+    for state in ("done", "todo"):
+        journal.add_subject(Subject("task", "extra", state, 0, position=-1))
+    assert journal.subject("task/extra").state == "done"
 
 
 def test_moves_that_were_rolled_back_are_not_rolled_back_again(journal: Journal, begin: Begin) -> None:

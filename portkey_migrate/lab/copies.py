@@ -6,9 +6,9 @@ import pickle
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import Literal
 
-from portkey_migrate.lab.world import Simulation
+from portkey_migrate.lab.world import Event, Simulation
 
 _WORLD, _STATE, _OPERATOR = "world.pickle", "state", "operator"
 
@@ -65,9 +65,9 @@ class CrashPoints:
     def record_commit(self) -> None:
         self._point("commit")
 
-    def stops_before(self, event: tuple[float, int, str, tuple[Any, ...]] | None) -> bool:
+    def stops_before(self, event: Event | None) -> bool:
         """Called before each event. Returns whether to stop here."""
-        if event is None or event[2] not in ("take_effect", "run_duplicate") or self._last_event == event[:2]:
+        if event is None or event[2] not in (self.world.take_effect, self.world.run_duplicate) or self._last_event == event[:2]:
             return False
         call = self.world.calls.get(event[3][0])
         if call is None or not call.mutating or call.took_effect_at is not None:
@@ -76,9 +76,9 @@ class CrashPoints:
         self._point(f"before {call.place}")
         return self.stopped
 
-    def stops_in_doubt(self, event: tuple[float, int, str, tuple[Any, ...]] | None) -> bool:
+    def stops_in_doubt(self, event: Event | None) -> bool:
         """Whether to stop here: the caller of a delayed duplicate has sent the request and does not know the result yet."""
-        if self.stop_in_doubt and event is not None and event[2] == "disconnect":
+        if self.stop_in_doubt and event is not None and event[2] == self.world.disconnect:
             call = self.world.calls.get(event[3][0])
             if call is not None and call.id in self.world.delayed_calls:
                 self.stop_in_doubt, self.stopped = False, True

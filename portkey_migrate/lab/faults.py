@@ -82,7 +82,7 @@ class DelayedDuplicate(Fault):
         call.note["lands"] = lands_after
         world.schedule_disconnect(call)
         world.delayed_calls.append(call.id)
-        world.schedule(call.sent_at + SERVER_TIMEOUT - 1.0, "run_duplicate", call.id)
+        world.schedule(call.sent_at + SERVER_TIMEOUT - 1.0, world.run_duplicate, call.id)
 
     def on_effect(self, world: Simulation, call: Call) -> None:
         """Nobody waits for the reply of a delayed duplicate."""
@@ -133,7 +133,7 @@ class WatchEnds(Fault):
 
     def on_effect(self, world: Simulation, call: Call) -> None:
         world.schedule_reply(call)
-        world.schedule(world.now + world.rng("fault:watch-ends").uniform(0.01, 1.0), "end_watch", call.id)
+        world.schedule(world.now + world.rng("fault:watch-ends").uniform(0.01, 1.0), world.end_watch, call.id)
 
 
 @fault

@@ -1,7 +1,6 @@
 """The simulation: two clusters, one clock, all random numbers, and the requests in progress. It can be pickled, so it holds no socket.
 
-The clock advances only by events `(time, seq, name, args)`, one after the other, while all threads of `migrate` wait. An event stores a name
-and arguments instead of a closure, so that it can be pickled: `method` of the simulation, or `part.method` of a controller or of another part.
+The clock advances only by events `(time, seq, action, args)`, one after the other, while all threads of `migrate` wait.
 """
 
 from __future__ import annotations
@@ -25,6 +24,9 @@ from portkey_migrate.lab.objects.store import Store
 START = datetime(2026, 1, 10, 13, 30, tzinfo=UTC).timestamp()
 
 
+Event = tuple[float, int, Callable[..., None], tuple[Any, ...]]
+
+
 class Link(Protocol):
     """The server's side, which sends replies. A copy of the simulation has none."""
 
@@ -38,13 +40,13 @@ class Simulation:
         self.seed, self.name = seed, name
         self.started = self.now = start
         self._rngs: dict[str, random.Random] = {}
-        self._events: list[tuple[float, int, str, tuple[Any, ...]]] = []
+        self._events: list[Event] = []
         self._seq = 0
         self.store = Store(self, self.rng("uid"))
         self.store.listeners.append(self._on_change)
         self.controllers: dict[str, Controller] = {}
         self._due: dict[str, float] = {}  # controller → time of its next run
-        self.parts: dict[str, Any] = {}  # other parts by name: environment, operator, ceph …; events can name them
+        self.parts: dict[str, Any] = {}  # other parts by name: environment, operator, ceph …
         self.tokens: dict[str, dict[str, Any]] = {}
         self.releases: dict[str, str] = {}
         self.hosts: dict[str, str] = {}
@@ -85,26 +87,24 @@ class Simulation:
         low, high = RANGES[name]
         return self.rng(f"latency:{name}{':' if purpose else ''}{purpose}").uniform(low, high)
 
-    def schedule(self, when: float, name: str, *args: Any) -> None:
-        """Adds an event: `method` of the simulation or `part.method`. The arguments must be picklable."""
+    def schedule(self, when: float, action: Callable[..., None], *args: Any) -> None:
+        """Adds an event. It is pickled with the simulation, so `action` is a method or a function of a module, and no closure."""
         self._seq += 1
-        heapq.heappush(self._events, (max(when, self.now), self._seq, name, args))
+        heapq.heappush(self._events, (max(when, self.now), self._seq, action, args))
 
     @property
     def next_time(self) -> float | None:
         return self._events[0][0] if self._events else None
 
     @property
-    def next_event(self) -> tuple[float, int, str, tuple[Any, ...]] | None:
+    def next_event(self) -> Event | None:
         return self._events[0] if self._events else None
 
     def step(self) -> None:
         """Runs the next event. Only this and `advance_to` advance the clock."""
-        when, _, name, args = heapq.heappop(self._events)
+        when, _, action, args = heapq.heappop(self._events)
         self.now = max(self.now, when)
-        part, _, method = name.rpartition(".")
-        owner: Any = self if not part else self.controllers.get(part) or self.parts[part]
-        getattr(owner, method)(*args)
+        action(*args)
 
     def advance_to(self, when: float) -> None:
         """Advances the clock to a time before which no event is due."""
@@ -136,7 +136,7 @@ class Simulation:
         due = self._due.get(name)
         if due is None or when < due:
             self._due[name] = when
-            self.schedule(when, "reconcile", name, when)
+            self.schedule(when, self.reconcile, name, when)
 
     def end_silence(self, cluster: str) -> None:
         """The API accepts writes again. Wakes the controllers, which stood still."""
@@ -162,7 +162,7 @@ class Simulation:
                 and call.response.concerns(cluster, kind, namespace)
             ):
                 call.note["due"] = True
-                self.schedule(self.now + self.latency("watch-line"), "send_watch_events", call.id)
+                self.schedule(self.now + self.latency("watch-line"), self.send_watch_events, call.id)
         for controller in self.controllers.values():
             if controller.cluster == cluster and kind in controller.kinds:
                 controller.notice(self, kind, old, new)
@@ -177,7 +177,7 @@ class Simulation:
         if call.cluster:
             self.calls_by_cluster[call.cluster] += 1
         if call.aside:
-            self.schedule(self.now, "take_effect", call.id)
+            self.schedule(self.now, self.take_effect, call.id)
             return
         self.faults.count(self, call).on_sent(self, call)
         if call.mutating:
@@ -185,7 +185,7 @@ class Simulation:
 
     def schedule_effect(self, call: Call) -> None:
         takes = "fetch" if call.kind != "api" else "api-write" if call.mutating else "api-read"
-        self.schedule(self.now + self.latency(takes), "take_effect", call.id)
+        self.schedule(self.now + self.latency(takes), self.take_effect, call.id)
 
     def take_effect(self, id_: int) -> None:
         """The request takes effect, even if its caller has ended."""
@@ -201,7 +201,7 @@ class Simulation:
         self.cause = ""
         run_hooks(self, call, "after")
         if call.aside:
-            self.schedule(self.now, "send_reply", call.id)
+            self.schedule(self.now, self.send_reply, call.id)
             return
         FAULTS.get(call.fault, Fault)().on_effect(self, call)
         if not call.mutating:
@@ -236,18 +236,18 @@ class Simulation:
     def schedule_reply(self, call: Call) -> None:
         takes = call.response.get("takes", 0.0) if isinstance(call.response, dict) else 0.0
         if isinstance(call.response, dict) and "then" in call.response:
-            self.schedule(self.now + takes, "continue_command", call.id)
+            self.schedule(self.now + takes, self.continue_command, call.id)
             return
-        self.schedule(self.now + takes + self.latency("api-reply"), "send_reply", call.id)
+        self.schedule(self.now + takes + self.latency("api-reply"), self.send_reply, call.id)
 
     def schedule_error(self, call: Call, status: int, reason: str, message: str) -> None:
         """Replies with an error in place of the API. The fault decides whether the request also takes effect."""
         call.note["refused"] = {"status": status, "reason": reason, "message": message}
-        self.schedule(self.now + self.latency("api-write"), "send_reply", call.id)
+        self.schedule(self.now + self.latency("api-write"), self.send_reply, call.id)
 
     def schedule_disconnect(self, call: Call) -> None:
         """Breaks the caller's connection at about the time of the reply."""
-        self.schedule(self.now + self.latency("api-write"), "disconnect", call.id)
+        self.schedule(self.now + self.latency("api-write"), self.disconnect, call.id)
 
     def send_reply(self, id_: int) -> None:
         call = self.calls.get(id_)
@@ -260,7 +260,7 @@ class Simulation:
             return
         call.note["open"] = True
         if call.response.until is not None:
-            self.schedule(call.response.until, "end_watch", id_)
+            self.schedule(call.response.until, self.end_watch, id_)
         self.send_watch_events(id_)
 
     def disconnect(self, id_: int) -> None:
@@ -280,7 +280,7 @@ class Simulation:
             duplicate = self.calls[id_]
             if duplicate.broken and duplicate.cluster == by.cluster and duplicate.note["lands"] == after and by.id != id_:
                 # After a write: when that request has taken effect. After a read: before the next request.
-                self.schedule(self.now + (RANGES["api-write"].high + 0.001 if after == "send" else 0.0005), "run_duplicate", id_)
+                self.schedule(self.now + (RANGES["api-write"].high + 0.001 if after == "send" else 0.0005), self.run_duplicate, id_)
 
     def run_duplicate(self, id_: int) -> None:
         if id_ in self.delayed_calls:
@@ -312,7 +312,7 @@ class Simulation:
         when = self.store.next_timed_change(watch.cluster, watch.kind, watch.namespace)
         if when is not None and not call.note.get("due"):
             call.note["due"] = True
-            self.schedule(when, "send_watch_events", call.id)
+            self.schedule(when, self.send_watch_events, call.id)
 
     def end_watch(self, id_: int) -> None:
         call = self.calls.pop(id_, None)

@@ -19,6 +19,7 @@ import sys
 import tarfile
 import tempfile
 from contextlib import closing
+from functools import wraps
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -48,6 +49,7 @@ class Recorder:
 
         take_effect, act, point = Simulation.take_effect, person.act, CrashPoints._point
 
+        @wraps(take_effect)  # an event is pickled with the name of its method
         def recorded_effect(world, id_):
             call = world.calls.get(id_)
             is_new = call is not None and changes_the_lab(call) and call.took_effect_at is None

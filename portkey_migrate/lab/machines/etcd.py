@@ -306,7 +306,7 @@ class ControlPlanes:
         for member in expelled:
             self.world.parts["k3s"].member_removed(member)
         if etcd.next_change is not None:
-            self.world.schedule(etcd.next_change, "control_planes.update", cluster)
+            self.world.schedule(etcd.next_change, self.update, cluster)
 
     def holds(self, call: Call) -> bool:
         """Whether a request to a silent cluster cannot be handled now. It is tried again later, fails, or loses its connection."""
@@ -319,7 +319,7 @@ class ControlPlanes:
         if not _needs_etcd(call.request):
             return False
         if world.now < call.sent_at + _REQUEST_TIMEOUT:
-            world.schedule(min(world.now + _POLL, call.sent_at + _REQUEST_TIMEOUT), "take_effect", call.id)
+            world.schedule(min(world.now + _POLL, call.sent_at + _REQUEST_TIMEOUT), world.take_effect, call.id)
             return True
         call.took_effect_at = world.now
         call.response = Refused(500, "", TIMED_OUT).response

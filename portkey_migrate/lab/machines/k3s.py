@@ -22,7 +22,7 @@ facts/simplifications#machines, facts/etcd#restored-members and facts/etcd#remov
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, cast
 from urllib.parse import urlsplit
 
@@ -67,25 +67,25 @@ class K3sServices:
             return
         start_with_restored_database(self.world, machine)
         self.started += 1
-        number = machine.processes[NAME] = self.started
+        machine.processes[NAME] = self.started
         machine.processes.pop("restart", None)
         machine.processes.pop("failed", None)
         if content.pop("tombstone", False):
             content["aside"][f"old-{int(self.world.now)}"], content["database"] = content["database"], None
-        next_step = "ready"
+        next_step = self.ready
         database: Content = content["database"] or {}
         if "founded" in database:
             return  # it stays in its own cluster
         if content["role"] == "server" and not database:
-            next_step = "join" if "server" in content["config"] else "found"
+            next_step = self.join if "server" in content["config"] else self.found
         elif "member" in database:
             try:
                 self._etcd.start(self.world.now, database["member"])
             except EtcdError:
                 content["tombstone"] = True
-                next_step = "fail"
+                next_step = self.fail
             self._planes.update(CLUSTER)
-        self._later(self.world.latency("k3s-start", name), "fail" if name in self.broken else next_step, name, number)
+        self._later(self.world.latency("k3s-start", name), self.fail if name in self.broken else next_step, name)
 
     def stop(self, name: str, *, clean: bool = True) -> None:
         """Ends the process. The containers that it started continue."""
@@ -116,78 +116,69 @@ class K3sServices:
 
     # ---- events ----
 
-    def ready(self, name: str, number: int) -> None:
+    def ready(self, name: str) -> None:
         """A server waits for the quorum and until its member may vote. Then the node reports."""
         machine, content = self._machine(name)
-        if machine.processes.get(NAME) != number:
-            return
         if content["role"] == "server":
             member = (content["database"] or {}).get("member", "")
             if member and not (self._etcd.accepts_writes(self.world.now) and member in self._etcd.members and not self._etcd.members[member].learner):
-                self._later(_WAITS_FOR_QUORUM, "ready", name, number)
+                self._later(_WAITS_FOR_QUORUM, self.ready, name)
                 return
             self._planes.servers.setdefault(CLUSTER, set()).add(name)
             self._planes.update(CLUSTER)
         elif not self._planes.accepts_writes(CLUSTER):
-            self._later(_WAITS_FOR_QUORUM, "ready", name, number)
+            self._later(_WAITS_FOR_QUORUM, self.ready, name)
             return
         machine.processes["ready"] = True
         self.register(name)
         start_kubelet(self.world, CLUSTER, name)
 
-    def join(self, name: str, number: int) -> None:
+    def join(self, name: str) -> None:
         """Adds this server's new member through the server that its configuration names. It fails as long as that is impossible."""
         machine, content = self._machine(name)
-        if machine.processes.get(NAME) != number:
-            return
         through = machines_of(self.world).at(urlsplit(content["config"]["server"]).hostname or "")
         taken = any(_node_of(one.name) == name for one in self._etcd.members.values())  # "duplicate node name found"
         if through is None or through.name not in self._planes.servers.get(CLUSTER, ()) or taken:
-            self.fail(name, number)
+            self.fail(name)
             return
         member_name = f"{name}-{self.world.rng('k3s/members').getrandbits(32):08x}"
         try:
             member = self._etcd.add(self.world.now, member_name, f"https://{machine.address}:2380")
         except EtcdError:
-            self.fail(name, number)
+            self.fail(name)
             return
         self._etcd.start(self.world.now, member.id)
         content["database"] = {"kind": "etcd", "member": member.id}
-        self._later(_LEARNERS_EVERY, "promote", name, number)
+        self._later(_LEARNERS_EVERY, self.promote, name)
 
-    def promote(self, name: str, number: int) -> None:
+    def promote(self, name: str) -> None:
         """The leader looks for learners from time to time."""
-        machine, content = self._machine(name)
-        if machine.processes.get(NAME) != number:
-            return
+        _, content = self._machine(name)
         try:
             self._etcd.promote(self.world.now, content["database"]["member"])
         except EtcdError:
-            self._later(_LEARNERS_EVERY, "promote", name, number)
+            self._later(_LEARNERS_EVERY, self.promote, name)
             return
         self._planes.update(CLUSTER)
-        self.ready(name, number)
+        self.ready(name)
 
-    def found(self, name: str, number: int) -> None:
+    def found(self, name: str) -> None:
         """Without a database and without `server`, a server founds a new cluster. Its node is then missing in the old one."""
-        machine, content = self._machine(name)
-        if machine.processes.get(NAME) == number:
-            content["database"] = {"kind": "etcd", "founded": self.world.now}
-            self.second_clusters.append(name)
+        _, content = self._machine(name)
+        content["database"] = {"kind": "etcd", "founded": self.world.now}
+        self.second_clusters.append(name)
 
-    def fail(self, name: str, number: int) -> None:
+    def fail(self, name: str) -> None:
         """The process ends with an error. systemd starts it again, unless it was told not to."""
         machine, content = self._machine(name)
-        if machine.processes.get(NAME) != number:
-            return
-        del machine.processes[NAME]
+        number = machine.processes.pop(NAME)
         machine.processes.pop("ready", None)
         self.end_process(name, content, clean=False)
         if machine.processes.get("no-restart"):
             machine.processes["failed"] = True
         else:
             machine.processes["restart"] = number
-            self._later(_RESTART_AFTER, "restart", name, number)
+            self.world.schedule(self.world.now + _RESTART_AFTER, self.restart, name, number)
 
     def restart(self, name: str, number: int) -> None:
         machine, _ = self._machine(name)
@@ -202,7 +193,7 @@ class K3sServices:
             if machine.running == NAME and disk is not None and (disk.content["database"] or {}).get("member") == member:
                 disk.content["tombstone"] = True
                 self._planes.servers.get(CLUSTER, set()).discard(name)
-                self._later(_GIVES_UP_AFTER, "fail", name, machine.processes.get(NAME, 0))
+                self._later(_GIVES_UP_AFTER, self.fail, name)
 
     # ---- the node ----
 
@@ -238,8 +229,14 @@ class K3sServices:
         disk = Machines.system_disk(machine)
         return machine, disk.content if disk is not None else {}
 
-    def _later(self, seconds: float, event: str, name: str, number: int) -> None:
-        self.world.schedule(self.world.now + seconds, f"k3s.{event}", name, number)
+    def _later(self, seconds: float, event: Callable[[str], None], name: str) -> None:
+        """Plans an event of the process that runs on a machine now."""
+        number = machines_of(self.world).machines[name].processes.get(NAME, 0)
+        self.world.schedule(self.world.now + seconds, self._unless_ended, event, name, number)
+
+    def _unless_ended(self, event: Callable[[str], None], name: str, number: int) -> None:
+        if machines_of(self.world).machines[name].processes.get(NAME) == number:
+            event(name)
 
 
 def _node_of(member: str) -> str:

@@ -90,7 +90,7 @@ class Machines:
         if machine.on:
             return
         machine.on = True
-        self.world.schedule(self.world.now + self.world.latency("machine-boot", name), "machines.boot", name)
+        self.world.schedule(self.world.now + self.world.latency("machine-boot", name), self.boot, name)
 
     def boot(self, name: str) -> None:
         """Runs the first system that it finds. The machine may have been switched off since."""

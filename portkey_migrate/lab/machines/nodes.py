@@ -113,16 +113,6 @@ def _pulled_images(world: Simulation) -> list[Object]:
 _NODE_CONTROLLERS = ("node-lifecycle-controller", "attachdetach-controller", "volume-reports", "relay-watcher")
 
 
-class Nodes:
-    """The part `nodes` of the simulation: an event calls it when a node thaws."""
-
-    def __init__(self, world: Simulation) -> None:
-        self.world = world
-
-    def thaw(self, cluster: str, node: str) -> None:
-        thaw(self.world, cluster, node)
-
-
 def freeze(world: Simulation, cluster: str, node: str, seconds: float | None = None) -> None:
     """Freezes a node for `seconds`, or forever without them."""
     if (cluster, node) in environment_of(world).silent_nodes:
@@ -133,7 +123,7 @@ def freeze(world: Simulation, cluster: str, node: str, seconds: float | None = N
     notify_controllers(world, cluster, node)
     environment_of(world).users.update(world)
     if seconds is not None:
-        world.schedule(world.now + seconds, "nodes.thaw", cluster, node)
+        world.schedule(world.now + seconds, thaw, world, cluster, node)
 
 
 def thaw(world: Simulation, cluster: str, node: str) -> None:

@@ -11,6 +11,7 @@ and facts/simplifications#machines.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, cast
 
@@ -40,7 +41,6 @@ class Running:
     """Talos on one machine since its last boot."""
 
     machine: str
-    boot: int  # counts the boots of this machine, so that events of an earlier one do nothing
     stage: str = "booting"  # as `talosctl get machinestatus` names it; "halted" for an ISO that refuses to run
     answers: bool = False  # whether its API answers
     config: Config | None = None  # None in maintenance mode
@@ -129,8 +129,8 @@ class Talos:
     # ---- starting and stopping ----
 
     def boot(self, machine: Machine, disk: Disk | None) -> None:
-        number = self.boots[machine.name] = self.boots.get(machine.name, 0) + 1
-        one = self.running[machine.name] = Running(machine.name, number)
+        self.boots[machine.name] = self.boots.get(machine.name, 0) + 1
+        one = self.running[machine.name] = Running(machine.name)
         if disk is not None:
             one.config = Config(disk.content.get("config", []))
         elif found := re.match(r"ip=([\d.]+)", getattr(machine, "cloud_init", {}).get("ipconfig0", "")):
@@ -138,26 +138,22 @@ class Talos:
         if disk is None and any(other.system == NAME for other in machine.disks.values()):
             one.stage = "halted"
             return
-        self._later("talos-boot", machine.name, "start_api", machine.name, number)
+        self._later(self.world.latency("talos-boot", machine.name), self.start_api, one)
 
-    def start_api(self, machine: str, boot: int) -> None:
-        one = self._current(machine, boot)
-        if one is None:
-            return
+    def start_api(self, one: Running) -> None:
         one.answers = True
-        self.machines.machines[machine].address = self.addresses(one)[0]
+        self.machines.machines[one.machine].address = self.addresses(one)[0]
         one.stage = "maintenance" if one.config is None else "booting" if one.config.is_control_plane else "running"
         if one.config:
-            self.world.schedule(self.world.now + _BOOT_TIMEOUT, "talos.give_up_boot", machine, boot)
+            self._later(_BOOT_TIMEOUT, self.give_up_boot, one)
             one.joins_until = self.world.now + _JOIN_TIMEOUT
             self._start_etcd(one)
-            self.register(machine, boot)
+            self.register(one)
 
-    def give_up_boot(self, machine: str, boot: int) -> None:
+    def give_up_boot(self, one: Running) -> None:
         """Reboots a control plane that still waits for its etcd."""
-        one = self._current(machine, boot)
-        if one is not None and one.stage == "booting":
-            self.reboot(machine)
+        if one.stage == "booting":
+            self.reboot(one.machine)
 
     def stop(self, machine: Machine, *, clean: bool) -> None:
         one = self.running.pop(machine.name, None)
@@ -167,7 +163,7 @@ class Talos:
         cluster, member = self.cluster_of(one), self.member_of(one)
         if cluster is not None and member:
             cluster.etcd.stop(self.world.now, member, clean=clean)
-            self.update_addresses(self.clusters.index(cluster))
+            self.update_addresses(cluster)
         for other in self.clusters:
             if other.started:
                 clusters.stop_node(self.world, other.name, one.config.hostname)
@@ -187,19 +183,17 @@ class Talos:
         computer = self.machines.machines[machine]
         self.stop(computer, clean=True)
         computer.running = ""
-        self._later("machine-boot", machine, "machines.boot", machine)
+        self.world.schedule(self.world.now + self.world.latency("machine-boot", machine), self.machines.boot, machine)
 
     # ---- installation ----
 
     def install(self, one: Running, config: Config) -> None:
         """Installs to the disk of the configuration, then boots again."""
         one.stage, one.config = "installing", config
-        self._later("talos-install", one.machine, "finish_installation", one.machine, one.boot, config.documents)
+        self._later(self.world.latency("talos-install", one.machine), self.finish_installation, one, config.documents)
 
-    def finish_installation(self, machine: str, boot: int, documents: list[dict[str, Any]]) -> None:
-        if self._current(machine, boot) is None:
-            return
-        computer = self.machines.machines[machine]
+    def finish_installation(self, one: Running, documents: list[dict[str, Any]]) -> None:
+        computer = self.machines.machines[one.machine]
         disk = self.disk_named(computer, Config(documents).install_disk)
         assert disk is not None  # noqa: S101 (no installation begins without it)
         disk.system, disk.content = NAME, {"config": documents}
@@ -207,7 +201,7 @@ class Talos:
             self.stop(computer, clean=True)
             computer.running = ""
             return
-        self.reboot(machine)
+        self.reboot(one.machine)
 
     # ---- etcd ----
 
@@ -221,7 +215,7 @@ class Talos:
         self.clusters.append(cluster)
         disk.content |= {"etcd": len(self.clusters) - 1, "member": member.id}
         one.stage, one.data_from = "running", self.world.now + _ETCD_DOWNLOAD
-        self._later("kubernetes-start", one.machine, "start_kubernetes", len(self.clusters) - 1, one.machine)
+        self.world.schedule(self.world.now + self.world.latency("kubernetes-start", one.machine), self.start_kubernetes, cluster, one.machine)
 
     def _new_name(self) -> str:
         """The name of the cluster that waits for its bootstrap; a further one gets a number."""
@@ -235,24 +229,24 @@ class Talos:
                 return again
         raise LookupError("the world has no cluster that starts with a bootstrap")
 
-    def start_kubernetes(self, number: int, machine: str) -> None:
+    def start_kubernetes(self, cluster: Cluster, machine: str) -> None:
         """The API server of a new cluster answers for the first time."""
-        cluster, one = self.clusters[number], self.running.get(machine)
+        one = self.running.get(machine)
         if cluster.started or one is None or one.config is None:
             return
         cluster.started = True
         clusters.create(self.world, cluster.name, one.config.authority)
-        self.update_addresses(number)
+        self.update_addresses(cluster)
         for other in list(self.running.values()):
             if other.config is not None and other.answers:
-                self.register(other.machine, other.boot)
-                self.join(other.machine, other.boot)
+                self.register(other)
+                self.join(other)
 
     def _start_etcd(self, one: Running) -> None:
         """Starts the member whose data is on the disk. Without data, a control plane joins the cluster as soon as there is one."""
         cluster, member = self.cluster_of(one), self.member_of(one)
         if cluster is None or not member:
-            self.join(one.machine, one.boot)
+            self.join(one)
             return
         try:
             cluster.etcd.start(self.world.now, member)
@@ -260,14 +254,13 @@ class Talos:
             return  # it was removed: its service ends with an error until the machine is reset
         one.stage = "running"
         if cluster.started:
-            self.update_addresses(self.clusters.index(cluster))
+            self.update_addresses(cluster)
         else:
-            self._later("kubernetes-start", one.machine, "start_kubernetes", self.clusters.index(cluster), one.machine)
+            self.world.schedule(self.world.now + self.world.latency("kubernetes-start", one.machine), self.start_kubernetes, cluster, one.machine)
 
-    def join(self, machine: str, boot: int) -> None:
+    def join(self, one: Running) -> None:
         """Adds a control plane as a learner, after removing a member of its own name. Tries again for 30 minutes."""
-        one = self._current(machine, boot)
-        if one is None or one.config is None or not one.config.is_control_plane or self.member_of(one) or self.world.now > one.joins_until:
+        if one.config is None or not one.config.is_control_plane or self.member_of(one) or self.world.now > one.joins_until:
             return
         wanted = one.config.cluster.get("id")
         number = next((n for n, cluster in enumerate(self.clusters) if cluster.id == wanted and cluster.started and cluster.etcd.voters), None)
@@ -279,29 +272,28 @@ class Talos:
                 etcd.remove(now, old)
             member = etcd.add(now, one.config.hostname, self._peer_url(one))
         except etcd_members.EtcdError:
-            self.world.schedule(now + _JOIN_INTERVAL, "talos.join", machine, boot)
+            self._later(_JOIN_INTERVAL, self.join, one)
             return
         disk = self.disk(one)
         assert disk is not None  # noqa: S101 (a configured machine runs from its disk)
         disk.content |= {"etcd": number, "member": member.id}
         etcd.start(now, member.id)
-        self._later("etcd-join", machine, "promote", machine, boot)
+        self._later(self.world.latency("etcd-join", one.machine), self.promote, one)
 
-    def promote(self, machine: str, boot: int) -> None:
+    def promote(self, one: Running) -> None:
         """Makes the learner a voter when it has caught up with the leader."""
-        one = self._current(machine, boot)
-        cluster = self.cluster_of(one) if one else None
-        if one is None or cluster is None or not (member := cluster.etcd.members.get(self.member_of(one))) or not member.learner:
+        cluster = self.cluster_of(one)
+        if cluster is None or not (member := cluster.etcd.members.get(self.member_of(one))) or not member.learner:
             return
         try:
             if self.stuck_learners:
                 raise etcd_members.EtcdError("etcdserver: can only promote a learner member which is in sync with leader")  # noqa: TRY301 (as the server)
             cluster.etcd.promote(self.world.now, member.id)
         except etcd_members.EtcdError:
-            self.world.schedule(self.world.now + _PROMOTE_INTERVAL, "talos.promote", machine, boot)
+            self._later(_PROMOTE_INTERVAL, self.promote, one)
             return
         one.stage = "running"
-        self.update_addresses(self.clusters.index(cluster))
+        self.update_addresses(cluster)
 
     def leave(self, one: Running) -> None:
         """Removes the machine's own member and its data. Raises etcd's error. The machine does not join again until it boots."""
@@ -312,23 +304,22 @@ class Talos:
         del disk.content["etcd"], disk.content["member"]
         if cluster.holder == one.machine:
             cluster.vacant_until = self.world.now + _VIP_LEASE
-            self.world.schedule(cluster.vacant_until, "talos.update_addresses", self.clusters.index(cluster))
-        self.update_addresses(self.clusters.index(cluster))
+            self.world.schedule(cluster.vacant_until, self.update_addresses, cluster)
+        self.update_addresses(cluster)
 
     # ---- Kubernetes ----
 
-    def register(self, machine: str, boot: int) -> None:
+    def register(self, one: Running) -> None:
         """The kubelet reaches the API server of its cluster and registers its Node."""
-        one = self._current(machine, boot)
-        if one is None or one.config is None:
+        if one.config is None:
             return
         own = self.cluster_of(one)
         found = own or next((cluster for cluster in self.clusters if cluster.id == one.config.cluster.get("id") and cluster.started), None)
         if found is None or not found.started or not found.etcd.accepts_writes(self.world.now):
             if found is not None:
-                self.world.schedule(self.world.now + _JOIN_INTERVAL, "talos.register", machine, boot)
+                self._later(_JOIN_INTERVAL, self.register, one)
             return
-        computer, config, role = self.machines.machines[machine], one.config, "node-role.kubernetes.io/control-plane"
+        computer, config, role = self.machines.machines[one.machine], one.config, "node-role.kubernetes.io/control-plane"
         labels = config.node_labels | ({role: ""} if config.is_control_plane else {})
         facts = {"ip": self.addresses(one)[0], "cpu": str(computer.cpu), "memory": f"{computer.memory}Mi", "labels": labels}
         taints = [] if config.accepts_pods and not (self.refuses_pods and config.is_control_plane) else [{"key": role, "effect": "NoSchedule"}]
@@ -336,24 +327,22 @@ class Talos:
 
     def renew_certificates(self, running: Running) -> None:
         """The kubelet replaces the API server some seconds later. The lab has its mirror Pod only from now on."""
-        self.run_api_server(running.machine, running.boot, running.secrets_version)
+        self.run_api_server(running, running.secrets_version)
         running.secrets_version += 1
         for delay, version in ((_API_STOPS, None), (_API_IS_BACK, running.secrets_version)):
-            self.world.schedule(self.world.now + delay, "talos.run_api_server", running.machine, running.boot, version)
+            self._later(delay, self.run_api_server, running, version)
 
-    def run_api_server(self, machine: str, boot: int, version: int | None) -> None:
+    def run_api_server(self, running: Running, version: int | None) -> None:
         """`version`: of its certificates. None: it stops."""
-        running = self._current(machine, boot)
-        if running is None or running.config is None or (cluster := self.cluster_of(running)) is None:
+        if running.config is None or (cluster := self.cluster_of(running)) is None:
             return
         running.serves_kubernetes = version is not None
-        self.update_addresses(self.clusters.index(cluster))
+        self.update_addresses(cluster)
         if version is not None:
             clusters.mirror_api_server(self.world, cluster.name, running.config.hostname, {"talos.dev/secrets-version": str(version)})
 
-    def update_addresses(self, number: int) -> None:
+    def update_addresses(self, cluster: Cluster) -> None:
         """The API server answers on each control plane that has a voting member, and on the virtual addresses, while etcd accepts writes."""
-        cluster = self.clusters[number]
         if not cluster.started:
             return
         serving: dict[str, list[str]] = {}
@@ -366,26 +355,25 @@ class Talos:
         hosts = [host for addresses in serving.values() for host in addresses]
         clusters.open_addresses(self.world, cluster.name, [*hosts, f"{cluster.name}.lab"] if hosts else [])
         if cluster.etcd.next_change is not None:
-            self.world.schedule(cluster.etcd.next_change + 0.001, "talos.update_addresses", number)
+            self.world.schedule(cluster.etcd.next_change + 0.001, self.update_addresses, cluster)
 
     def alternate(self, address: str, first: str, second: str) -> None:
         """Two clusters claim one address: each answers for some seconds."""
         self.world.hosts[address] = first
-        self.world.schedule(self.world.now + _VIP_INTERVAL, "talos.alternate", address, second, first)
+        self.world.schedule(self.world.now + _VIP_INTERVAL, self.alternate, address, second, first)
 
     # ---- private ----
-
-    def _current(self, machine: str, boot: int) -> Running | None:
-        """The machine, unless it has stopped or booted since."""
-        one = self.running.get(machine)
-        return one if one is not None and one.boot == boot else None
 
     def _peer_url(self, one: Running) -> str:
         return f"https://{self.addresses(one)[0]}:2380"
 
-    def _later(self, latency: str, machine: str, event: str, *args: Any) -> None:
-        name = event if "." in event else f"talos.{event}"
-        self.world.schedule(self.world.now + self.world.latency(latency, machine), name, *args)
+    def _later(self, seconds: float, event: Callable[..., None], one: Running, *args: Any) -> None:
+        """Plans an event of a machine. It does nothing if the machine has stopped or booted by then."""
+        self.world.schedule(self.world.now + seconds, self._unless_stopped, event, one, *args)
+
+    def _unless_stopped(self, event: Callable[..., None], one: Running, *args: Any) -> None:
+        if self.running.get(one.machine) is one:
+            event(one, *args)
 
 
 def talos_of(world: Simulation) -> Talos:

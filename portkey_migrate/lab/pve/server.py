@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 import shlex
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, cast
 
 from portkey_migrate.lab.api.message import Request, Response
@@ -98,7 +98,7 @@ class Pve(Reads):
     def _update_in_task(self, vm: Vm, _: Any, parameters: Values, request: Request) -> str:
         changes, deleted = self._check_update(vm, parameters)
         self._record(request, "update", "VMConfig", str(vm.vmid), changed=bool(changes or deleted))
-        return self._start_task(vm, "qmconfig", "finish_update", (changes, deleted, parameters.get("force") == "1"), "vm-config")
+        return self._start_task(vm, "qmconfig", self.finish_update, (changes, deleted, parameters.get("force") == "1"), "vm-config")
 
     def finish_update(self, vm: Vm, changes: dict[str, str], deleted: list[str], force: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
         vms.update(vm, self.hosts[vm.node].storages, changes, deleted, self._new_mac(), force=force)
@@ -123,7 +123,7 @@ class Pve(Reads):
         vm = Vm(vmid, name, node, Machine(name, "", on=False), lock="create")
         self.vms[vmid] = vm
         self._record(request, "create", "VM", str(vmid), changed=True)
-        return self._start_task(vm, "qmcreate", "finish_creation", (config,), "vm-config", locks="create")
+        return self._start_task(vm, "qmcreate", self.finish_creation, (config,), "vm-config", locks="create")
 
     def finish_creation(self, vm: Vm, config: dict[str, str]) -> None:
         """Creates the disks. Without room the VM does not exist afterwards."""
@@ -147,7 +147,7 @@ class Pve(Reads):
         if vm.status == "running":
             raise PveError(500, f"VM {vm.vmid} is running - destroy failed")
         self._record(request, "delete", "VM", str(vm.vmid), changed=True)
-        return self._start_task(vm, "qmdestroy", "finish_destruction", (), "vm-config")
+        return self._start_task(vm, "qmdestroy", self.finish_destruction, (), "vm-config")
 
     def finish_destruction(self, vm: Vm) -> None:
         machines_of(self.world).machines.pop(vm.machine.name, None)
@@ -163,7 +163,7 @@ class Pve(Reads):
 
     def _start(self, vm: Vm, _: Any, __: Any, request: Request) -> str:
         self._record(request, "start", "VM", str(vm.vmid), changed=vm.status == "stopped")
-        return self._start_task(vm, "qmstart", "finish_start", (), "vm-start")
+        return self._start_task(vm, "qmstart", self.finish_start, (), "vm-start")
 
     def finish_start(self, vm: Vm) -> None:
         if vm.status == "running":
@@ -182,7 +182,7 @@ class Pve(Reads):
 
     def _stop(self, vm: Vm, _: Any, __: Any, request: Request) -> str:
         self._record(request, "stop", "VM", str(vm.vmid), changed=vm.status == "running")
-        return self._start_task(vm, "qmstop", "finish_stop", (), "vm-start")
+        return self._start_task(vm, "qmstop", self.finish_stop, (), "vm-start")
 
     def finish_stop(self, vm: Vm, clean: bool = False) -> None:  # noqa: FBT001, FBT002 (an event's arguments are a tuple)
         machines_of(self.world).power_off(vm.machine.name, clean=clean)
@@ -196,8 +196,8 @@ class Pve(Reads):
         # A VM that is configured for a guest agent, but runs none, does not get the request (facts/proxmox#shutdowns).
         ignored = not vm.machine.running or (vm.has_agent and not machines_of(world).has_agent(vm.machine.name))
         if vm.status == "running" and (ignored or takes > timeout):
-            return self._start_task(vm, "qmshutdown", "finish_hanging_shutdown", (parameters.get("forceStop") == "1",), timeout)
-        return self._start_task(vm, "qmshutdown", "finish_stop", (True,), takes if vm.status == "running" else 0.5)
+            return self._start_task(vm, "qmshutdown", self.finish_hanging_shutdown, (parameters.get("forceStop") == "1",), timeout)
+        return self._start_task(vm, "qmshutdown", self.finish_stop, (True,), takes if vm.status == "running" else 0.5)
 
     def finish_hanging_shutdown(self, vm: Vm, force: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
         if not force:
@@ -247,7 +247,7 @@ class Pve(Reads):
         if not error:  # it is listed while it is being made
             vmstate = parameters.get("vmstate") == "1"
             vm.snapshots.append(Snapshot(name, parameters.get("description", ""), int(self.world.now), vm.parent, vmstate, "prepare"))
-        return self._start_task(vm, "qmsnapshot", "finish_snapshot", (name,), "vm-snapshot", locks="snapshot", error=error)
+        return self._start_task(vm, "qmsnapshot", self.finish_snapshot, (name,), "vm-snapshot", locks="snapshot", error=error)
 
     def _remove(self, vm: Vm, names: Mapping[str, str], _: Any, request: Request) -> str:
         name = names["snapname"]
@@ -255,13 +255,13 @@ class Pve(Reads):
         self._record(request, "qmdelsnapshot", "Snapshot", f"{vm.vmid}/{name}", changed=not error)
         if not error:
             vm.snapshots = [one._replace(state="delete") if one.name == name else one for one in vm.snapshots]
-        return self._start_task(vm, "qmdelsnapshot", "remove_snapshot", (name,), "vm-snapshot", locks="snapshot-delete", error=error)
+        return self._start_task(vm, "qmdelsnapshot", self.remove_snapshot, (name,), "vm-snapshot", locks="snapshot-delete", error=error)
 
     def _roll_back(self, vm: Vm, names: Mapping[str, str], _: Any, request: Request) -> str:
         name = names["snapname"]
         error = self._snapshot_error(vm, name)
         self._record(request, "qmrollback", "Snapshot", f"{vm.vmid}/{name}", changed=not error)
-        return self._start_task(vm, "qmrollback", "finish_rollback", (name,), "vm-snapshot", locks="rollback", error=error)
+        return self._start_task(vm, "qmrollback", self.finish_rollback, (name,), "vm-snapshot", locks="rollback", error=error)
 
     @staticmethod
     def _snapshot_error(vm: Vm, name: str) -> str:
@@ -291,7 +291,9 @@ class Pve(Reads):
 
     # ---- tasks ----
 
-    def _start_task(self, vm: Vm, kind: str, effect: str, arguments: tuple[Any, ...], takes: str | float, *, locks: str = "", error: str = "") -> str:
+    def _start_task(
+        self, vm: Vm, kind: str, effect: Callable[..., None], arguments: tuple[Any, ...], takes: str | float, *, locks: str = "", error: str = ""
+    ) -> str:
         """Starts a task and returns its UPID, whether or not the task succeeds later. `takes`: seconds, or the name of a range."""
         world = self.world
         self.pids += 1
@@ -300,18 +302,18 @@ class Pve(Reads):
         if vm.lock and vm.lock != locks:
             error = error or f"VM is locked ({vm.lock})"
         if error:
-            world.schedule(world.now + 0.5, "pve.fail_task", upid, error)
+            world.schedule(world.now + 0.5, self.fail_task, upid, error)
             return upid
         vm.lock = locks
         seconds = takes if isinstance(takes, float) else world.latency(takes, "" if takes == "vm-snapshot" else vm.machine.name)
-        world.schedule(world.now + seconds, "pve.finish_task", upid, vm.vmid, effect, arguments)
+        world.schedule(world.now + seconds, self.finish_task, upid, vm.vmid, effect, arguments)
         return upid
 
     def fail_task(self, upid: str, reason: str) -> None:
         """Ends a task with an error. Only the task shows it."""
         self.tasks[upid].exitstatus, self.tasks[upid].end = reason, self.world.now
 
-    def finish_task(self, upid: str, vmid: int, effect: str, arguments: tuple[Any, ...]) -> None:
+    def finish_task(self, upid: str, vmid: int, effect: Callable[..., None], arguments: tuple[Any, ...]) -> None:
         task, vm = self.tasks[upid], self.vms.get(vmid)
         if vm is None:
             self.fail_task(upid, f"Configuration file 'nodes/{task.node}/qemu-server/{vmid}.conf' does not exist")
@@ -322,14 +324,14 @@ class Pve(Reads):
             return
         self.world.cause = task.cause
         try:
-            getattr(self, effect)(vm, *arguments)
+            effect(vm, *arguments)
         except PveError as error:
             self.fail_task(upid, error.reason)
             return
         finally:
             self.world.cause = ""
         task.exitstatus, task.end = "OK", self.world.now
-        if effect == "finish_snapshot":
+        if effect == self.finish_snapshot:
             for act, more in list(self.after_snapshot):
                 act(self.world, *more)
 

@@ -124,7 +124,7 @@ def removal_lands_late(world: Simulation, node: str) -> None:
 def stop_another(world: Simulation, node: str) -> None:
     name = other_server(world, node).name
     k3s(world).stop(name, clean=False)
-    world.schedule(world.now + 90.0, "k3s.start", name)
+    world.schedule(world.now + 90.0, k3s(world).start, name)
 
 
 LOCK = "weave.works/kured-node-lock"
@@ -147,31 +147,25 @@ def node_reboots_itself(world: Simulation, node: str) -> None:
     lock = {"nodeID": name, "metadata": {"unschedulable": False}, "created": timestamp(world.now), "TTL": 0}
     world.store.patch("source", "DaemonSet", "kube-system", "kured", {"metadata": {"annotations": {LOCK: json.dumps(lock)}}}, _BY)
     world.store.patch("source", "Node", "", name, {"spec": {"unschedulable": True}}, _BY)
-    world.parts["kured"] = Kured(world)
-    world.schedule(world.now + _DRAINS_FOR, "kured.reboot", name)
+    world.schedule(world.now + _DRAINS_FOR, _reboot, world, name)
 
 
-class Kured:
-    """The part `kured` of the simulation."""
+def _reboot(world: Simulation, name: str) -> None:
+    world.cause = "scenario node-reboots-itself"
+    machines_of(world).power_off(name, clean=True)
+    world.cause = ""
+    machines_of(world).power_on(name)
+    world.schedule(world.now + 5.0, _release_lock, world, name)
 
-    def __init__(self, world: Simulation) -> None:
-        self.world = world
 
-    def reboot(self, name: str) -> None:
-        self.world.cause = "scenario node-reboots-itself"
-        machines_of(self.world).power_off(name, clean=True)
-        self.world.cause = ""
-        machines_of(self.world).power_on(name)
-        self.world.schedule(self.world.now + 5.0, "kured.release", name)
-
-    def release(self, name: str) -> None:
-        """Runs on the node itself, so only when that reports again."""
-        silent = ("source", name) in self.world.parts["environment"].silent_nodes
-        if silent or "source" in self.world.silent_clusters:
-            self.world.schedule(self.world.now + 5.0, "kured.release", name)
-            return
-        self.world.store.patch("source", "Node", "", name, {"spec": {"unschedulable": None}}, _BY)
-        self.world.store.patch("source", "DaemonSet", "kube-system", "kured", {"metadata": {"annotations": {LOCK: None}}}, _BY)
+def _release_lock(world: Simulation, name: str) -> None:
+    """Runs on the node itself, so only when that reports again."""
+    silent = ("source", name) in world.parts["environment"].silent_nodes
+    if silent or "source" in world.silent_clusters:
+        world.schedule(world.now + 5.0, _release_lock, world, name)
+        return
+    world.store.patch("source", "Node", "", name, {"spec": {"unschedulable": None}}, _BY)
+    world.store.patch("source", "DaemonSet", "kube-system", "kured", {"metadata": {"annotations": {LOCK: None}}}, _BY)
 
 
 @scenario(subject="node")

@@ -33,7 +33,6 @@ from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, cre
 from portkey_migrate.lab.machines import machine
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
 from portkey_migrate.lab.machines.k3s import EtcdMembers
-from portkey_migrate.lab.machines.nodes import Nodes
 from portkey_migrate.lab.machines.person import ScriptedAnswers
 from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns, Zone
@@ -170,7 +169,7 @@ def build_world(facts: Facts, seed: int) -> Simulation:
         environment=environment,
         operator=ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {}))),
     )
-    world.parts.update(ceph=Ceph(), nfs=Nfs(), folders=Folders(), volsync=VolsyncData(), nodes=Nodes(world))
+    world.parts.update(ceph=Ceph(), nfs=Nfs(), folders=Folders(), volsync=VolsyncData())
     world.parts.update({"single-apps": SingleApps(facts["apps"]), "zone": Zone(), secrets.GENERATOR_PART: {}})
     world.commands.update(rbd=rbd, ceph=ceph_command, ssh=machine.ssh, **COMMANDS)
     world.changing_commands.update(rbd=ceph_changes, ceph=ceph_changes, ssh=machine.ssh_changes, **dict.fromkeys(COMMANDS, commands.changes))

@@ -80,22 +80,15 @@ def lock_vm_for_backup(world: Simulation) -> None:
     """The nightly backup locks VM 107 for an hour after the fifth snapshot."""
     if sum(task.type == "qmsnapshot" for task in pve(world).tasks.values()) == 5:
         pve(world).vms[107].lock = "backup"
-        world.schedule(world.now + 3600.0, "nightly.ends", 107)
+        world.schedule(world.now + 3600.0, end_backup, world, 107)
 
 
-class Nightly:
-    """The backup job of Proxmox."""
-
-    def __init__(self, world: Simulation) -> None:
-        self.world = world
-
-    def ends(self, vm: int) -> None:
-        pve(self.world).vms[vm].lock = ""
+def end_backup(world: Simulation, vm: int) -> None:
+    pve(world).vms[vm].lock = ""
 
 
 def world_with_backup() -> Simulation:
     world = worlds.make("portkey", 1)
-    world.parts["nightly"] = Nightly(world)
     pve(world).after_snapshot.append((lock_vm_for_backup, ()))
     return world
 

@@ -19,28 +19,15 @@ from portkey_migrate.lab.world import Simulation
 _HEALED = 4  # successive self-heals; the next one follows after 2 s * 3^3 = 54 s
 
 
-class DelayedActions:
-    """Ends a disturbance after some time. It is a part of the simulation."""
-
-    def __init__(self, world: Simulation) -> None:
-        self.world = world
-
-    def close_image(self, app: str) -> None:
-        for volume in volumes(self.world, "source", app):
-            image = image_of(self.world, volume)
-            if image is not None:
-                ceph(self.world).unmap_image(self.world, OTHER_CLIENT, image)
-
-    def scale_to_zero(self, app: str) -> None:
-        _scale(self.world, app, 0)
-
-    def end_pod(self, cluster: str, app: str) -> None:
-        environment_of(self.world).broken_apps.pop((cluster, app), None)
+def _close_image(world: Simulation, app: str) -> None:
+    for volume in volumes(world, "source", app):
+        image = image_of(world, volume)
+        if image is not None:
+            ceph(world).unmap_image(world, OTHER_CLIENT, image)
 
 
-def run_later(world: Simulation, seconds: float, action: str, *args: str) -> None:
-    world.parts.setdefault("delayed", DelayedActions(world))
-    world.schedule(world.now + seconds, f"delayed.{action}", *args)
+def _end_pod(world: Simulation, cluster: str, app: str) -> None:
+    environment_of(world).broken_apps.pop((cluster, app), None)
 
 
 # ---- Argo CD waits between two self-heals, so it heals a scaled Deployment long after the checks of the move ----
@@ -70,7 +57,7 @@ def scale_source_up_for_60_s(world: Simulation, app: str) -> None:
 
 def _scale_up(world: Simulation, app: str, seconds: float) -> None:
     _scale(world, app, 1)
-    run_later(world, seconds, "scale_to_zero", app)
+    world.schedule(world.now + seconds, _scale, world, app, 0)
 
 
 def _scale(world: Simulation, app: str, replicas: int) -> None:
@@ -100,7 +87,7 @@ def target_pod_ends_after_80_s(world: Simulation, app: str) -> None:
 def _prevent_end(world: Simulation, cluster: str, app: str, seconds: float = 0.0) -> None:
     environment_of(world).broken_apps[cluster, app] = "never-ends"
     if seconds:
-        run_later(world, seconds, "end_pod", cluster, app)
+        world.schedule(world.now + seconds, _end_pod, world, cluster, app)
 
 
 # ---- another client has the image open ----
@@ -120,7 +107,7 @@ def _write(world: Simulation, app: str, seconds: float) -> None:
         image = image_of(world, volume)
         if image is not None:
             ceph(world).map_image(world, OTHER_CLIENT, OTHER_CLIENT_ADDRESS, image)
-    run_later(world, seconds, "close_image", app)
+    world.schedule(world.now + seconds, _close_image, world, app)
 
 
 # ---- apps with several workloads ----

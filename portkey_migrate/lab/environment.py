@@ -11,12 +11,13 @@ import hashlib
 import json
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.api.rules import with_defaults, with_service_address
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.controllers.ingress import IngressController
+    from portkey_migrate.lab.network.connections import RelaySettings
     from portkey_migrate.lab.network.users import Users
     from portkey_migrate.lab.world import Simulation
 
@@ -96,14 +97,19 @@ class Environment:
     contexts: dict[str, str] = field(default_factory=dict)  # context of a kubeconfig that Talos has issued → host of its server
     #: of a lab in which a person works: where its API servers really listen → host of the cluster
     local_addresses: dict[str, str] = field(default_factory=dict)
+    passwords: dict[str, str] = field(default_factory=dict)  # those of Vaultwarden by name, in base64
+    files: dict[str, dict[str, str]] = field(default_factory=dict)  # image, other volume or content of a snapshot → path → text
+    relay_settings: dict[str, RelaySettings] = field(default_factory=dict)  # by the uid of a Pod
+    relay_circles: set[str] = field(default_factory=set)  # Services that have led to a relay on both clusters
+    last_dump_is_cut_off: dict[str, bool] = field(default_factory=dict)  # by namespace
+    dumps_are_cut_off: bool = False
+    databases_refuse_connections: bool = False
+    playbooks_match_nothing: bool = False
+    helm_is_killed: bool = False  # the next upgrade is killed after it has begun
 
     def runs_containers(self, cluster: str, node: str) -> bool:
         """Whether the processes on a node run: it is neither frozen nor off."""
         return (cluster, node) not in self.silent_nodes or self.stopped_nodes.get((cluster, node)) == "kubelet"
-
-
-def environment_of(world: Simulation) -> Environment:
-    return cast("Environment", world.parts["environment"])
 
 
 def with_server_defaults(world: Simulation, cluster: str, obj: Object) -> Object:

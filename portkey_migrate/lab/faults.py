@@ -267,18 +267,17 @@ class CallHook:
 
 
 def add_hook(world: Simulation, hook: CallHook) -> None:
-    world.parts.setdefault("call_hooks", []).append(hook)
+    world.call_hooks.append(hook)
 
 
 def run_hooks(world: Simulation, call: Call, when: str) -> None:
     """Runs the hooks of a request that takes effect now (`before`) or has taken effect (`after`)."""
-    waiting = world.parts.get("call_hooks")
-    if not waiting or call.kind != "api" or not call.mutating:
+    if call.kind != "api" or not call.mutating:
         return
-    for one in [one for one in waiting if one.when == when and one.matches(call)]:
+    for one in [one for one in world.call_hooks if one.when == when and one.matches(call)]:
         if when == "after" and getattr(call.response, "status", 500) >= 300:  # noqa: PLR2004 (refused: it did not happen)
             continue
-        waiting.remove(one)
+        world.call_hooks.remove(one)
         one.action(world, *one.args)
 
 

@@ -10,15 +10,33 @@ import random
 from collections import Counter
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.controllers.controller import Controller
-from portkey_migrate.lab.faults import FAULTS, Fault, Faults, run_hooks
+from portkey_migrate.lab.faults import FAULTS, CallHook, Fault, Faults, run_hooks
 from portkey_migrate.lab.latency import RANGES
 from portkey_migrate.lab.network import traffic
 from portkey_migrate.lab.objects.store import Store
+
+if TYPE_CHECKING:
+    from portkey_migrate.lab.connection.sessions import ReplyDelivery
+    from portkey_migrate.lab.controllers.nodes import Leases
+    from portkey_migrate.lab.environment import Environment
+    from portkey_migrate.lab.machines.etcd import ControlPlanes
+    from portkey_migrate.lab.machines.k3s import K3sServices
+    from portkey_migrate.lab.machines.machine import Machines
+    from portkey_migrate.lab.machines.person import ScriptedAnswers
+    from portkey_migrate.lab.machines.talos import Talos
+    from portkey_migrate.lab.network.public_dns import Zone
+    from portkey_migrate.lab.pve.hosts import UsbDevices
+    from portkey_migrate.lab.pve.server import Pve
+    from portkey_migrate.lab.storage.ceph import Ceph
+    from portkey_migrate.lab.storage.exports import Exports
+    from portkey_migrate.lab.storage.folders import Folders, Nfs
+    from portkey_migrate.lab.storage.restic import VolsyncData
+    from portkey_migrate.lab.verdict.cluster_audit import SingleApps
 
 #: A Saturday, 14:30 in Berlin: inside the weekend windows of the shipped plan, and never the current date.
 START = datetime(2026, 1, 10, 13, 30, tzinfo=UTC).timestamp()
@@ -27,15 +45,25 @@ START = datetime(2026, 1, 10, 13, 30, tzinfo=UTC).timestamp()
 Event = tuple[float, int, Callable[..., None], tuple[Any, ...]]
 
 
-class Link(Protocol):
-    """The server's side, which sends replies. A copy of the simulation has none."""
-
-    def deliver_reply(self, call: Call) -> None: ...
-    def deliver_disconnect(self, call: Call) -> None: ...
-    def deliver_events(self, call: Call, data: bytes, *, ended: bool) -> None: ...
-
-
 class Simulation:
+    # Its parts, which `worlds/builder.py` adds. The Kubernetes API works without them.
+    environment: Environment
+    machines: Machines
+    control_planes: ControlPlanes
+    k3s: K3sServices
+    talos: Talos
+    pve: Pve
+    usb: UsbDevices
+    ceph: Ceph
+    nfs: Nfs
+    folders: Folders
+    volsync: VolsyncData
+    exports: Exports
+    zone: Zone
+    single_apps: SingleApps
+    leases: Leases
+    operator: ScriptedAnswers
+
     def __init__(self, seed: int, name: str, start: float = START) -> None:
         self.seed, self.name = seed, name
         self.started = self.now = start
@@ -46,7 +74,6 @@ class Simulation:
         self.store.listeners.append(self._on_change)
         self.controllers: dict[str, Controller] = {}
         self._due: dict[str, float] = {}  # controller → time of its next run
-        self.parts: dict[str, Any] = {}  # other parts by name: environment, operator, ceph …
         self.tokens: dict[str, dict[str, Any]] = {}
         self.releases: dict[str, str] = {}
         self.hosts: dict[str, str] = {}
@@ -63,13 +90,14 @@ class Simulation:
         self.calls: dict[int, Call] = {}
         self.delayed_calls: list[int] = []  # calls that timed out for their caller and take effect later: delayed duplicates
         self.faults = Faults()
+        self.call_hooks: list[CallHook] = []
         self.sessions = 0  # number of commands so far
         self.calls_made = 0
         self.calls_sent: list[float] = []  # time of each
         self.calls_by_cluster: Counter[str] = Counter()
         self.chosen_waits: list[tuple[float, float]] = []  # (time, seconds): waits that `migrate` chose itself (connection/sessions.py)
         self.canary = ""
-        self.link: Link | None = None
+        self.link: ReplyDelivery | None = None  # a copy of the simulation has none
 
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "link": None}
@@ -192,7 +220,7 @@ class Simulation:
         call = self.calls.get(id_)
         if call is None or call.took_effect_at is not None:
             return
-        if call.cluster in self.silent_clusters and self.parts["control_planes"].holds(call):
+        if call.cluster in self.silent_clusters and self.control_planes.holds(call):
             return
         call.took_effect_at = self.now
         run_hooks(self, call, "before")
@@ -209,7 +237,7 @@ class Simulation:
 
     def _execute(self, call: Call) -> Any:
         if call.kind == "api" and call.cluster == "proxmox":
-            return self.parts["pve"].handle(call.request)
+            return self.pve.handle(call.request)
         if call.kind == "api":
             return handle(self, call.cluster, call.request)
         if call.kind == "fetch":
@@ -329,11 +357,11 @@ class Simulation:
 
     def pod_answers(self, cluster: str, namespace: str, name: str, port: int, path: str) -> tuple[int, dict[str, str], bytes] | None:
         """A Pod's answer to an HTTP request. A simulation without an environment runs no containers."""
-        return traffic.pod_answers(self, cluster, namespace, name, port, path) if "environment" in self.parts else None
+        return traffic.pod_answers(self, cluster, namespace, name, port, path) if hasattr(self, "environment") else None
 
     def kubelet_answers(self, cluster: str, node: str) -> bool:
         """Whether the API server reaches the kubelet of a node."""
-        return (cluster, node) not in getattr(self.parts.get("environment"), "silent_nodes", ())
+        return not hasattr(self, "environment") or (cluster, node) not in self.environment.silent_nodes
 
     def container_log(self, cluster: str, namespace: str, pod: str, container: str, *, previous: bool) -> str:
-        return traffic.container_log(self, cluster, namespace, pod, container, previous=previous) if "environment" in self.parts else ""
+        return traffic.container_log(self, cluster, namespace, pod, container, previous=previous) if hasattr(self, "environment") else ""

@@ -15,7 +15,6 @@ from portkey_migrate.commands.session import session
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Observation, Plan, Ref
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
 from tests.support.fake_clock import clock_of_checks
 from tests.support.fake_cluster import ReadOnlySystem
@@ -37,7 +36,7 @@ class LabSystem(ReadOnlySystem):
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         if self.cluster != "proxmox":
             return self.world.store.list(self.cluster, kind, namespace), "1"
-        vms = pve(self.world).vms
+        vms = self.world.pve.vms
         if kind == "VM":
             return [{"metadata": {"name": str(vmid)}} for vmid in vms], ""
         snapshots = vms[int(namespace)].snapshots if int(namespace) in vms else []
@@ -47,7 +46,7 @@ class LabSystem(ReadOnlySystem):
         ], ""
 
     def can_snapshot(self, vm: int) -> bool:
-        return pve(self.world)._feature(pve(self.world).vms[vm], None, {"feature": "snapshot"}, None)["hasFeature"]
+        return self.world.pve._feature(self.world.pve.vms[vm], None, {"feature": "snapshot"}, None)["hasFeature"]
 
 
 def _mask_secret(obj: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -24,8 +24,6 @@ _SHORT = {"i": "inventory", "l": "limit", "e": "extra-vars", "t": "tags", "C": "
 _COMMANDS = ("command", "ansible.builtin.command", "shell", "ansible.builtin.shell")
 _NO_CHANGE = ("debug", "ansible.builtin.debug")
 _WIDTH = 80
-#: A part of the simulation: no play matches a machine.
-NO_MACHINES = "ansible-without-machines"
 #: Words of a task that name no module.
 _KEYWORDS = frozenset({"name", "when", "register", "changed_when", "failed_when", "delegate_to", "run_once", "become", "tags", "args", "no_log"})
 
@@ -72,7 +70,7 @@ def ansible_playbook(world: Simulation, argv: Sequence[str], stdin: str) -> Resu
         for playbook in arguments.words:
             for play in _plays(playbook):
                 hosts = [one for one in _matching(groups, str(play.get("hosts", "all"))) if not limit or one in set(_matching(groups, limit))]
-                hosts = [] if NO_MACHINES in world.parts else hosts
+                hosts = [] if world.environment.playbooks_match_nothing else hosts
                 code = code or _play(world, run, play, hosts, check=arguments.on("check"))
     except UsageError as error:
         return {"code": 2, "stdout": "", "stderr": f"usage: ansible-playbook [-h]\nansible-playbook: error: {error}\n", "takes": takes}

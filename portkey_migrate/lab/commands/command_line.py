@@ -15,7 +15,6 @@ import yaml
 from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.api.serve import handle
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
 from portkey_migrate.lab.world import Simulation
 
@@ -117,7 +116,7 @@ class UnreachableError(Exception):
 
 def cluster_of(world: Simulation, kubeconfig: str, context: str) -> str:
     """The cluster behind a context of a file, or of the lab's own kubeconfig. Raises `NoContextError` and `UnreachableError`."""
-    name, issued = context or "source", environment_of(world).contexts
+    name, issued = context or "source", world.environment.contexts
     if not kubeconfig and name not in world.tokens and name not in issued:
         raise NoContextError(name)
     host = _host_in_file(world, kubeconfig, context) if kubeconfig else issued.get(name, f"{name}.lab")
@@ -133,7 +132,7 @@ def _host_in_file(world: Simulation, kubeconfig: str, context: str) -> str:
         name = context or config["current-context"]
         cluster = next(one["context"]["cluster"] for one in config["contexts"] if one["name"] == name)
         server = urlsplit(next(one["cluster"]["server"] for one in config["clusters"] if one["name"] == cluster))
-        return environment_of(world).local_addresses.get(server.netloc, str(server.hostname))
+        return world.environment.local_addresses.get(server.netloc, str(server.hostname))
     except (OSError, StopIteration, KeyError, TypeError):
         raise NoContextError(context) from None
 

@@ -45,8 +45,6 @@ _PENDING = ("pending-install", "pending-upgrade", "pending-rollback")
 _CONTINUES = "--lab-finish"  # this lab's own option: the second part of an upgrade
 _POLL = 2.0
 VERSION = "v3.17.4+g595a05d"
-#: A part of the simulation: the next upgrade is killed after it has begun.
-KILLED = "helm-killed"
 
 
 def changes(argv: Sequence[str]) -> bool:
@@ -150,7 +148,8 @@ class _Command:
             if error:
                 self._save(name, chart, revision, "failed")
                 raise HelmError(f"{'UPGRADE FAILED: ' if latest else ''}{error.partition(': ')[2]}")
-        if self.world.parts.pop(KILLED, False):
+        if self.world.environment.helm_is_killed:
+            self.world.environment.helm_is_killed = False
             return {"code": 137, "stdout": "", "stderr": "Killed\n"}
         return {"stdout": "", "takes": self.world.latency("helm"), "then": [*self.argv, _CONTINUES]}
 

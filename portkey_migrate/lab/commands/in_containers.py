@@ -12,8 +12,6 @@ from datetime import UTC, datetime
 from typing import Any
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.volumes import claims, image_of, uses_its_volumes, volume_of
 from portkey_migrate.lab.world import Simulation
 
@@ -23,12 +21,6 @@ Object = dict[str, Any]
 # The programs of database servers, as `kubectl exec` runs them in a container: dumps, and queries for versions and numbers of rows.
 # A script is recognised by the name of its program. Each write of a user adds a row to the first table that the world's file lists in `rows`.
 
-#: A part of the simulation: dumps end in the middle.
-CUT_OFF = "dumps-cut-off"
-#: A part of the simulation: servers refuse new connections.
-REFUSES = "databases-refuse"
-#: A part of the simulation: namespace → whether its last dump was cut off.
-LAST_DUMPS = "last-dumps"
 Result = dict[str, Any]
 
 
@@ -48,11 +40,11 @@ def run_database_program(world: Simulation, cluster: str, pod: Object, container
         if re.search(rf"(^|[\s/;|&(]){re.escape(program)}(\s|$)", script):
             if server not in container["image"]:
                 return {"code": 127, "stdout": "", "stderr": f"sh: 1: {program}: not found\ncommand terminated with exit code 127\n"}
-            if world.parts.get(REFUSES):
+            if world.environment.databases_refuse_connections:
                 return {"code": 2, "stdout": "", "stderr": "FATAL:  sorry, too many clients already\ncommand terminated with exit code 2\n"}
             result = answer(world, container, script, _rows(world, cluster, pod) if uses_its_volumes(world, pod) else {})
             if "dump" in program:
-                is_cut_off = world.parts.setdefault(LAST_DUMPS, {})[pod["metadata"]["namespace"]] = bool(world.parts.get(CUT_OFF))
+                is_cut_off = world.environment.last_dump_is_cut_off[pod["metadata"]["namespace"]] = world.environment.dumps_are_cut_off
                 result["stdout"] = result["stdout"][: len(result["stdout"]) // 2] if is_cut_off else result["stdout"]
             tail = re.search(r"\|\s*tail -n\s*(\d+)", script)
             if tail:
@@ -64,11 +56,11 @@ def run_database_program(world: Simulation, cluster: str, pod: Object, container
 
 def _rows(world: Simulation, cluster: str, pod: Object) -> dict[str, int]:
     """The tables in the Pod's volume. One that was created anew contains none of the earlier rows."""
-    facts = environment_of(world).facts
+    facts = world.environment.facts
     tables: Mapping[str, int] = part_of(facts, pod).get("rows") or facts["apps"].get(pod["metadata"]["namespace"], {}).get("rows") or {}
     images = (image_of(world, volume_of(world, cluster, pod["metadata"]["namespace"], claim)) for claim in claims(pod))
     image = next((one for one in images if one is not None), None)
-    records = ceph(world).content(world, image) if image is not None else ()
+    records = world.ceph.content(world, image) if image is not None else ()
     is_old, written = any(low < 0 for low, _ in records), sum(high - max(low, 0) for low, high in records if high > 0)
     return {table: (number if is_old else 0) + (written if n == 0 else 0) for n, (table, number) in enumerate(tables.items())}
 
@@ -121,7 +113,7 @@ _PROGRAMS: dict[str, tuple[str, Callable[[Any, Object, str, Mapping[str, int]], 
 
 def read_file(world: Simulation, cluster: str, pod: Object, script: str) -> Object | None:
     """The result of a script that reads one of the files; None for another one."""
-    files = part_of(environment_of(world).facts, pod).get("files", {})
+    files = part_of(world.environment.facts, pod).get("files", {})
     path = next((one for one in files if one in script), None)
     if path is None:
         return None
@@ -140,4 +132,4 @@ def read_file(world: Simulation, cluster: str, pod: Object, script: str) -> Obje
 
 def _has_old_data(world: Simulation, cluster: str, pod: Object) -> bool:
     images = (image_of(world, volume_of(world, cluster, pod["metadata"]["namespace"], claim)) for claim in claims(pod))
-    return uses_its_volumes(world, pod) and any(low < 0 for image in images if image is not None for low, _ in ceph(world).content(world, image))
+    return uses_its_volumes(world, pod) and any(low < 0 for image in images if image is not None for low, _ in world.ceph.content(world, image))

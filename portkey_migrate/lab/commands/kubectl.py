@@ -18,7 +18,6 @@ from portkey_migrate.lab.commands import charts, in_containers
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of, path_of
 from portkey_migrate.lab.controllers.controller import Object, is_ready
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
 from portkey_migrate.lab.world import Simulation
 
@@ -284,7 +283,7 @@ class _Command:
         name = self.arguments.get("container", next(iter(containers)))
         if name not in containers:
             raise KubectlError(f"Error from server (BadRequest): container {name} is not valid for pod {found['metadata']['name']}")
-        if found["status"].get("phase") != "Running" or not environment_of(self.world).runs_containers(self.api.cluster, found["spec"]["nodeName"]):
+        if found["status"].get("phase") != "Running" or not self.world.environment.runs_containers(self.api.cluster, found["spec"]["nodeName"]):
             raise KubectlError(f'error: Internal error occurred: unable to upgrade connection: container not found ("{name}")')
         if command[:2] == ["sh", "-c"] and command[4:]:
             return in_containers.act(self.world, self.api.cluster, found, containers[name], command[4])

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.lab.storage.exports import ResticError, Snapshot, exports, find
+from portkey_migrate.lab.storage.exports import ResticError, Snapshot, find
 from portkey_migrate.lab.world import Simulation
 
 _OPTIONS = ("--repo", "--password-file", "--new-password-file", "--host", "--tag", "--stdin-filename")
@@ -33,7 +33,7 @@ def restic(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]
 
 
 def _run(world: Simulation, name: str, argument: str, options: Mapping[str, str], stdin: str, takes: float) -> str:
-    part, address, password = exports(world), options["--repo"], _password(options["--password-file"])
+    part, address, password = world.exports, options["--repo"], _password(options["--password-file"])
     if name == "init":
         part.create(address, password)
         return ""

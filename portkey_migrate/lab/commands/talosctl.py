@@ -17,7 +17,6 @@ import yaml
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError
 from portkey_migrate.lab.commands.talosctl_files import Command, Generator, Object, Result, TalosError, rpc_error
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.machine import Machine
@@ -195,7 +194,7 @@ class Requests(Command):
         return [("controlplane", "SecretStatuses.kubernetes.talos.dev", "static-pods", {"ready": True, "version": str(running.secrets_version)})]
 
     def _machine(self, one: Running) -> Machine:
-        return self.talos.machines.machines[one.machine]
+        return self.world.machines.machines[one.machine]
 
     def apply_config_(self) -> Result:
         file = self.arguments.get("file")
@@ -254,8 +253,8 @@ class Requests(Command):
         assert config is not None  # noqa: S101 (a control plane has one)
         name, endpoint = str(config.cluster["clusterName"]), config.endpoint
         cluster = self.talos.cluster_of(one)
-        side = cluster.name if cluster else next(iter(environment_of(self.world).facts["clusters"]))
-        environment_of(self.world).contexts[f"admin@{name}"] = endpoint.removeprefix("https://").partition(":")[0]
+        side = cluster.name if cluster else next(iter(self.world.environment.facts["clusters"]))
+        self.world.environment.contexts[f"admin@{name}"] = endpoint.removeprefix("https://").partition(":")[0]
         user = {"token": token(self.world, side)}
         text = yaml.safe_dump(
             {

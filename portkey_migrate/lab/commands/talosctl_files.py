@@ -16,7 +16,6 @@ from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.initial_objects import pem
 from portkey_migrate.lab.machines import talos_config
-from portkey_migrate.lab.machines.talos import Talos, talos_of
 from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Config, ConfigError
 from portkey_migrate.lab.world import Simulation
 
@@ -41,7 +40,7 @@ class Command:
 
     def __init__(self, world: Simulation, arguments: Arguments, stdin: str) -> None:
         self.world, self.arguments, self.stdin = world, arguments, stdin
-        self.talos: Talos = talos_of(world)
+        self.talos = world.talos
 
     def _read(self, path: str) -> str:
         try:

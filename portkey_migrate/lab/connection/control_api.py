@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.connection.frames import Frame, Header
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults import FAULTS, PlannedFault
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.verdict import fingerprint, judge
@@ -57,7 +56,7 @@ class _Requests:
         times = {"api_calls": self.world.calls_sent, "commits": [point.t for point in self.points.recorded if point.what == "commit"]}
         return [
             {"seconds": end - start, **{name: sum(start <= time < end for time in moments) for name, moments in times.items()}}
-            for start, end in environment_of(self.world).users.outages(app, self.world.started, self.world.now)
+            for start, end in self.world.environment.users.outages(app, self.world.started, self.world.now)
         ]
 
     def do_users(self) -> Any:
@@ -103,7 +102,7 @@ class _Requests:
 
     def do_point(self, host: str, address: str) -> None:
         """Sets a host's address in DNS, as an operator does by hand."""
-        environment = environment_of(self.world)
+        environment = self.world.environment
         environment.dns.point(host, address)
         environment.users.update(self.world)
 

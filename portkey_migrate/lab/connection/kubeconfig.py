@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import kubeconfig_text, pem
 from portkey_migrate.lab.initial_objects import token as bearer
 from portkey_migrate.lab.platform.components import COMPONENTS
@@ -32,8 +31,8 @@ def cluster_without_https(world: Simulation, side: str) -> dict[str, str]:
     identifies the cluster: two names of one cluster have one CA, and a copy of a world keeps its CAs.
     """
     cluster = world.hosts.get(f"{side}.lab", side)
-    if cluster in environment_of(world).authorities:
-        return {"server": f"https://{side}.lab:6443", "certificate-authority-data": environment_of(world).authorities[cluster]}
+    if cluster in world.environment.authorities:
+        return {"server": f"https://{side}.lab:6443", "certificate-authority-data": world.environment.authorities[cluster]}
     authority = pem(f"{world.name} {world.seed} authority {cluster}")
     return {"server": f"https://{side}.lab:6443", "certificate-authority-data": base64.b64encode(authority.encode()).decode()}
 
@@ -53,7 +52,7 @@ def write(world: Simulation, folder: Path, https: HttpsServer | None = None) -> 
     settings_of["ceph"] = {"rbd": ["rbd"], "ceph": ["ceph"]}
     if HOST in world.hosts:
         token = folder / "proxmox-token"
-        _write_private(token, world.parts["pve"].secret)
+        _write_private(token, world.pve.secret)
         settings_of["proxmox"] = {"url": f"https://{HOST}:{PORT}", "token": f"file:{token}", "fingerprint": pve_certificate(world)}
     if write_checkout(world, folder / "operator" / "repository"):
         settings_of["repo"] = str(folder / "operator" / "repository")
@@ -87,7 +86,7 @@ metadata:
 
 def write_checkout(world: Simulation, folder: Path) -> bool:
     """Writes all charts into a folder. False: the world has none."""
-    charts: Mapping[str, Mapping[str, Any]] = environment_of(world).facts.get("charts") or {}
+    charts: Mapping[str, Mapping[str, Any]] = world.environment.facts.get("charts") or {}
     for path, chart in charts.items():
         target = folder / path
         (target / "templates").mkdir(parents=True, exist_ok=True)

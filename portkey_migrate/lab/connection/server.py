@@ -20,7 +20,6 @@ from portkey_migrate.lab.connection import control_api, http1, sessions
 from portkey_migrate.lab.connection.frames import Header, Unpacker, pack
 from portkey_migrate.lab.connection.sessions import Actor, Channel, ReplyDelivery, Session, finish_sleep, start_sleep
 from portkey_migrate.lab.copies import CrashPoints
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines import person
 
 if TYPE_CHECKING:
@@ -58,7 +57,7 @@ class Server:
         from portkey_migrate.lab.connection.https_server import HttpsServer
 
         server = HttpsServer(self.world, self.selector, hosts=self.world.hosts)
-        environment_of(self.world).local_addresses = {f"127.0.0.1:{port}": f"{cluster}.lab" for cluster, port in server.ports.items()}
+        self.world.environment.local_addresses = {f"127.0.0.1:{port}": f"{cluster}.lab" for cluster, port in server.ports.items()}
         return server
 
     def _listen(self, path: str, accepted: Any) -> None:
@@ -297,13 +296,10 @@ class Server:
         self.points.record_commit()
 
     def _do_question(self, actor: Actor, header: Header, _: bytes) -> None:
-        operator = self.world.parts.get("operator")
-        reply = True if header["kind"] != "answer" else "yes"
-        if operator is not None:
-            reply = operator.answer(header["question"], header["kind"])
-            reply = "yes" if reply == "" else reply
+        reply = self.world.operator.answer(header["question"], header["kind"])
+        reply = "yes" if reply == "" else reply
         if reply:
-            self.world.parts["usb"].asked(header["question"])
+            self.world.usb.asked(header["question"])
             person.act(self.world, header["question"])
         self._set_answer(actor, {"said": reply})
 
@@ -363,7 +359,7 @@ class Server:
         self.world.send(actor.call)
 
     def _do_resolve(self, actor: Actor, header: Header, _: bytes) -> None:
-        self._set_answer(actor, {"address": environment_of(self.world).dns.resolve(header["host"])})
+        self._set_answer(actor, {"address": self.world.environment.dns.resolve(header["host"])})
 
     def _do_run(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.until = self.world.now + header["timeout"]

@@ -10,7 +10,6 @@ import math
 from collections.abc import Iterable
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, items_at, key_of, new_or_old
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.volumes import DRIVER, claims, image_of, volume_of, volume_users
 from portkey_migrate.lab.world import Simulation
 
@@ -34,7 +33,7 @@ class VolumeReports(Controller):
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         node = self.get(world, "Node", "", key[0])
-        if node is None or (self.cluster, key[0]) in environment_of(world).silent_nodes:
+        if node is None or (self.cluster, key[0]) in world.environment.silent_nodes:
             return None  # the node wakes it when it continues
         used, volumes = set(volume_users(world, self.cluster, key[0])), [one for one in self.list(world, "PersistentVolume") if "csi" in one["spec"]]
         mapped = {one["metadata"]["name"] for one in volumes if (image := image_of(world, one)) and (self.cluster, key[0]) in image.clients}
@@ -136,7 +135,7 @@ class Attachments(Controller):
             return None
         if any(map(is_active, users)):
             return None
-        silent = environment_of(world).silent_nodes.get((self.cluster, node))
+        silent = world.environment.silent_nodes.get((self.cluster, node))
         if silent is not None:
             if now < silent + _FORCED_DETACH_AFTER:
                 return silent + _FORCED_DETACH_AFTER

@@ -16,8 +16,8 @@ from portkey_migrate.lab.api.admission import pod_refusal
 from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.storage.ceph import POOL, ceph
-from portkey_migrate.lab.storage.folders import Folder, folders, nfs, place
+from portkey_migrate.lab.storage.ceph import POOL
+from portkey_migrate.lab.storage.folders import Folder, place
 from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.storage.volumes import DRIVER, PROVISIONED, claims, image_of, is_bound
 from portkey_migrate.lab.world import Simulation
@@ -106,7 +106,7 @@ class Binder(Controller):
         if any(one["spec"]["source"].get("persistentVolumeName") == name for one in self.list(world, "VolumeAttachment")):
             return now + _RETRY_IF_BUSY
         image = image_of(world, volume)
-        if image is not None and not ceph(world).remove_image(world, image):
+        if image is not None and not world.ceph.remove_image(world, image):
             return now + _RETRY_IF_BUSY
         if is_active(volume):
             self.delete(world, volume)
@@ -116,7 +116,7 @@ class Binder(Controller):
         """A volume that is deleted under policy Delete takes its image with it (facts/kubernetes#reclaim-policy)."""
         image = image_of(world, volume)
         if image is not None and _is_dynamic(volume) and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
-            ceph(world).remove_image(world, image)
+            world.ceph.remove_image(world, image)
 
     # ---- claims ----
 
@@ -149,7 +149,7 @@ class Binder(Controller):
         namespace, name = key[1], key[2]
         volume = dynamic_volume(world, claim, storage_class)
         item = "" if name.startswith("volsync-") else f"{namespace}/{name}"
-        ceph(world).create_image(
+        world.ceph.create_image(
             world, POOL, volume["spec"]["csi"]["volumeAttributes"]["imageName"], int(amount(_requested_size(claim))), item, content
         )
         created = self.create(world, "PersistentVolume", volume)
@@ -169,7 +169,7 @@ class Binder(Controller):
         volume_snapshot = self.get(world, "VolumeSnapshot", namespace, snapshot) if snapshot else None
         if volume_snapshot is None or not volume_snapshot.get("status", {}).get("readyToUse"):
             return None
-        return snapshot_content(world, volume_snapshot)
+        return world.volsync.snapshot_contents.get(volume_snapshot["status"].get("boundVolumeSnapshotContentName", ""), ())
 
     def bind(self, world: Simulation, claim: Object, volume: Object) -> None:
         unreserved = not volume["spec"].get("claimRef")
@@ -182,12 +182,6 @@ class Binder(Controller):
         self.patch(
             world, claim, {"metadata": {"annotations": claim_annotations}, "spec": {"volumeName": volume["metadata"]["name"]}, "status": status}
         )
-
-
-def snapshot_content(world: Simulation, snapshot: Object) -> Records:
-    """The content of a VolumeSnapshot: that of its RBD snapshot, or of a restored image."""
-    kept = world.parts["volsync"].snapshot_contents
-    return kept.get(snapshot["status"].get("boundVolumeSnapshotContentName", ""), ())  # type: ignore[no-any-return] # a part is Any
 
 
 def dynamic_volume(world: Simulation, claim: Object, storage_class: Object) -> Object:
@@ -348,10 +342,10 @@ class LocalPath(FolderVolumes):
         return {"hostPath": {"path": path, "type": "DirectoryOrCreate"}, "nodeAffinity": affinity}
 
     def create_folder(self, world: Simulation, volume: Object, item: str) -> None:
-        folders(world).create(world, place(volume), item)
+        world.folders.create(world, place(volume), item)
 
     def remove_folder(self, world: Simulation, volume: Object) -> None:
-        folders(world).remove(world, place(volume))
+        world.folders.remove(world, place(volume))
 
     def _root(self, world: Simulation, node: str) -> str | None:
         """The folder for the volumes of a node. None if the provisioner's Pod is refused, or cannot write there."""
@@ -381,10 +375,10 @@ class NfsSubfolders(FolderVolumes):
 
     def create_folder(self, world: Simulation, volume: Object, item: str) -> None:
         name = _share(volume)
-        nfs(world).folders[name] = Folder(name, (), world.now)
+        world.nfs.folders[name] = Folder(name, (), world.now)
 
     def remove_folder(self, world: Simulation, volume: Object) -> None:
-        nfs(world).folders.pop(_share(volume), None)
+        world.nfs.folders.pop(_share(volume), None)
 
 
 def _reference(claim: Object) -> Object:

@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, items_at, key_of, labels_match, new_or_old
-from portkey_migrate.lab.environment import environment_of
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -47,7 +46,7 @@ class EndpointSlices(Controller):
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         service = self.get(world, "Service", *key)
-        is_stuck = (self.cluster, *key) in environment_of(world).stuck_services
+        is_stuck = (self.cluster, *key) in world.environment.stuck_services
         if service is None or not is_active(service) or not service["spec"].get("selector") or is_stuck:
             return None
         pods = [
@@ -208,7 +207,7 @@ class IngressController(Controller):
         self.last_sync = now
         self.loaded = self._build_configuration(world)
         self._publish_address(world)
-        environment_of(world).users.update(world)
+        world.environment.users.update(world)
         return None
 
     def _publish_address(self, world: Simulation) -> None:

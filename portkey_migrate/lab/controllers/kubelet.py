@@ -24,12 +24,10 @@ from portkey_migrate.lab.controllers.controller import (
     updated_conditions,
 )
 from portkey_migrate.lab.controllers.nodes import nodes_that_fit
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.connections import reaches_entrance
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.programs.program import words_of
-from portkey_migrate.lab.storage.ceph import ceph
-from portkey_migrate.lab.storage.folders import folders, nfs, place
+from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, volume_users, written_folders
 from portkey_migrate.lab.world import Simulation
 
@@ -71,7 +69,7 @@ class Kubelets(Controller):
         if new is not None:
             yield key_of(new), world.latency("scheduler", self.cluster)
             if _is_finished(new) and old is not None and not _is_finished(old):
-                nfs(world).close(world, new["metadata"]["uid"])
+                world.nfs.close(world, new["metadata"]["uid"])
                 yield from self.mounts.volumes_to_unmap(world, new, 0.0)
                 yield from self._waiting_pods(world)
         elif old is not None:
@@ -80,16 +78,16 @@ class Kubelets(Controller):
             yield from self._waiting_pods(world)
             if not _is_finished(old):
                 until_end = world.latency("pod-end", self.cluster) if running else 0.0
-                if nfs(world).is_open(old["metadata"]["uid"]):
+                if world.nfs.is_open(old["metadata"]["uid"]):
                     yield ("end", old["spec"]["nodeName"], old["metadata"]["uid"]), until_end
                 yield from self.mounts.volumes_to_unmap(world, old, until_end)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         if len(key) == len(("unmap", "node", "volume")):
-            if (self.cluster, key[1]) in environment_of(world).silent_nodes:
+            if (self.cluster, key[1]) in world.environment.silent_nodes:
                 return self._next_look(world, now, key[1])
             if key[0] == "end":
-                nfs(world).close(world, key[2])
+                world.nfs.close(world, key[2])
             else:
                 self.mounts.unmap(world, key[1], key[2])
             return None
@@ -97,7 +95,7 @@ class Kubelets(Controller):
         if pod is None or _is_finished(pod):
             return None
         node = pod["spec"].get("nodeName", "")
-        if node and (self.cluster, node) in environment_of(world).silent_nodes:
+        if node and (self.cluster, node) in world.environment.silent_nodes:
             return self._next_look(world, now, node)
         if not is_active(pod):
             return self._terminate(world, now, pod)
@@ -105,7 +103,7 @@ class Kubelets(Controller):
 
     def _next_look(self, world: Simulation, now: float, node: str) -> float | None:
         """A frozen node handles no changes until it continues. One whose kubelet has stopped handles them when that starts."""
-        return None if (self.cluster, node) in environment_of(world).stopped_nodes else now + 1.0
+        return None if (self.cluster, node) in world.environment.stopped_nodes else now + 1.0
 
     def _continue(self, world: Simulation, now: float, pod: Object) -> float | None:
         """A Pod whose program does not find its device is not ready, even if it was. Neither is a relay that reaches no entrance."""
@@ -131,9 +129,9 @@ class Kubelets(Controller):
         if now < stage_end:
             return stage_end
         if stage == "start":
-            stage_end = now + world.latency("pod-ready", self.cluster) + float(part_of(environment_of(world).facts, pod).get("starts-in", 0))
+            stage_end = now + world.latency("pod-ready", self.cluster) + float(part_of(world.environment.facts, pod).get("starts-in", 0))
             self.stages[uid] = ("ready", stage_end)
-            nfs(world).open(world, (self.cluster, pod["spec"]["nodeName"]), pod, written_folders(world, self.cluster, pod))
+            world.nfs.open(world, (self.cluster, pod["spec"]["nodeName"]), pod, written_folders(world, self.cluster, pod))
             self._set_running(world, now, pod, pod_is_ready=False)
             return stage_end
         if stage == "ready" and self._failure(world, pod) != "never-ready":
@@ -145,8 +143,8 @@ class Kubelets(Controller):
         """A program that needs a USB device which the node does not have ends with an error, and starts again."""
         if is_relay(pod):
             return reaches_entrance(world, self.cluster, pod)
-        device = part_of(environment_of(world).facts, pod).get("device")
-        return not device or bool(world.parts["usb"].reaches(pod["spec"]["nodeName"], device))
+        device = part_of(world.environment.facts, pod).get("device")
+        return not device or world.usb.reaches(pod["spec"]["nodeName"], device)
 
     def _pull_seconds(self, world: Simulation, pod: Object) -> float:
         """Seconds for pulling the images that the node does not have yet."""
@@ -162,10 +160,10 @@ class Kubelets(Controller):
         return sum(world.latency("image-pull", self.cluster) for _ in missing)
 
     def _failure(self, world: Simulation, pod: Object) -> str:
-        return "" if is_relay(pod) else str(environment_of(world).broken_apps.get((self.cluster, pod["metadata"]["namespace"]), ""))
+        return "" if is_relay(pod) else str(world.environment.broken_apps.get((self.cluster, pod["metadata"]["namespace"]), ""))
 
     def _schedule(self, world: Simulation, now: float, pod: Object) -> float | None:
-        silent, nodes = environment_of(world).silent_nodes, list(self.list(world, "Node"))
+        silent, nodes = world.environment.silent_nodes, list(self.list(world, "Node"))
         found = (volume_of(world, self.cluster, pod["metadata"]["namespace"], claim) for claim in claims(pod))
         volumes = [one for one in found if one is not None]
         free, message = nodes_that_fit(pod, volumes, nodes, self.list(world, "Pod"), lambda name: (self.cluster, name) not in silent)
@@ -252,7 +250,7 @@ def image_id(world: Simulation, image: str) -> str:
     """The digest that a node reports for an image: from the reference itself, or from the registry for a tag."""
     name, separator, digest = image.partition("@")
     repository = name if ":" not in name.rpartition("/")[2] else name.rpartition(":")[0]
-    known = digest if separator else environment_of(world).images.get(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+    known = digest if separator else world.environment.images.get(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
     return f"{repository}@{known}"
 
 
@@ -282,7 +280,7 @@ class Mounts:
             volume = volume_of(world, self.cluster, pod["metadata"]["namespace"], claim)
             if volume is None:
                 return now + _RETRY
-            if place(volume) and not folders(world).mount(world, volume):
+            if place(volume) and not world.folders.mount(world, volume):
                 return now + _RETRY  # MountVolume.SetUp failed: path does not exist
             if "csi" not in volume["spec"]:
                 continue  # a folder on the node's own disk, or NFS
@@ -310,7 +308,7 @@ class Mounts:
         if now < due:
             return due
         del self.mapping[node, name]
-        ceph(world).map_image(world, client, node_ip(world, self.cluster, node), image, writes=writes)
+        world.ceph.map_image(world, client, node_ip(world, self.cluster, node), image, writes=writes)
         return None
 
     def volumes_to_unmap(self, world: Simulation, pod: Object, after: float) -> list[tuple[tuple[str, str, str], float]]:
@@ -330,4 +328,4 @@ class Mounts:
         image = image_of(world, volume)
         if image is None or name in volume_users(world, self.cluster, node):
             return
-        ceph(world).unmap_image(world, (self.cluster, node), image)
+        world.ceph.unmap_image(world, (self.cluster, node), image)

@@ -16,7 +16,6 @@ from typing import Any
 
 from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.world import Simulation
 
@@ -79,7 +78,7 @@ class NodeLifecycle(Controller):
         if node is None:
             return self._delete_orphans(world, now, key[1])
         self.orphaned.pop(key[1], None)
-        silent_since = environment_of(world).silent_nodes.get((self.cluster, key[1]))
+        silent_since = world.environment.silent_nodes.get((self.cluster, key[1]))
         unknown = any(one["type"] == "Ready" and one["status"] == "Unknown" for one in node["status"]["conditions"])
         if silent_since is None:
             if unknown:

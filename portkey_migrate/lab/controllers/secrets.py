@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import make, secret_value
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Writer, timestamp
@@ -73,23 +72,20 @@ class ExternalSecrets(Controller):
 
 _BY = Writer("secret-generator")
 _GOOD = range(200, 300)
-#: The part of the simulation with Vaultwarden's passwords by name, in base64.
-GENERATOR_PART = "passwords"
 
 
 def run_generator(world: Simulation, cluster: str, pod: Object) -> None:
     """Writes a Secret for each item. Does nothing for Pods of other programs."""
-    environment = environment_of(world)
+    environment = world.environment
     part, namespace = part_of(environment.facts, pod), pod["metadata"]["namespace"]
     if not part.get("passwords"):
         return
     store = environment.facts["apps"][part["password-store"]]
     answers = request(world, environment.dns.resolve(store["host"]), store["host"], store["users"]["path"]).status in _GOOD
-    stored: dict[str, str] = world.parts[GENERATOR_PART]
     for name in part["passwords"]:
         data = {"password": secret_value(world, f"generated-{world.rng(f'{cluster}/secret-generator').getrandbits(64):016x}")}
         if answers:
-            data["password"] = stored.setdefault(name, data["password"])
+            data["password"] = environment.passwords.setdefault(name, data["password"])
         if world.store.get(cluster, "Secret", namespace, name) is None:
             make(world, cluster, {"kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "type": "Opaque", "data": data}, _BY)
         else:
@@ -98,12 +94,12 @@ def run_generator(world: Simulation, cluster: str, pod: Object) -> None:
 
 def store_passwords(world: Simulation) -> None:
     """Vaultwarden has had all passwords for a long time."""
-    world.parts[GENERATOR_PART] = {name: secret["data"]["password"] for _, name, secret in _passwords(world, "source")}
+    world.environment.passwords = {name: secret["data"]["password"] for _, name, secret in _passwords(world, "source")}
 
 
 def _passwords(world: Simulation, cluster: str) -> Iterator[tuple[str, str, Object]]:
     """Namespace, name and Secret of each password that a cluster has."""
-    for folder, values in environment_of(world).facts["apps"].items():
+    for folder, values in world.environment.facts["apps"].items():
         for name in (name for part in values.get("parts", {}).values() for name in part.get("passwords", ())):
             secret = world.store.get(cluster, "Secret", folder, name)
             if secret is not None:
@@ -116,5 +112,5 @@ def changed_passwords(world: Simulation) -> list[str]:
         f"{cluster}/Secret/{namespace}/{name}"
         for cluster in world.store.objects
         for namespace, name, secret in _passwords(world, cluster)
-        if secret["data"].get("password") != world.parts[GENERATOR_PART][name]
+        if secret["data"].get("password") != world.environment.passwords[name]
     ]

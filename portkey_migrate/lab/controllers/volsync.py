@@ -19,9 +19,8 @@ from portkey_migrate.lab.controllers import jobs
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, owner_reference, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer, timestamp
-from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.records import Records
-from portkey_migrate.lab.storage.restic import Backup, volsync
+from portkey_migrate.lab.storage.restic import Backup
 from portkey_migrate.lab.storage.volumes import image_of, volume_of
 from portkey_migrate.lab.world import Simulation
 
@@ -154,7 +153,7 @@ class VolSync(Controller):
         if pod.get("status", {}).get("phase") != "Running":
             return None  # woken by its Pod
         path = self._repository_path(world, key, replication)
-        repository = volsync(world).repository(path)
+        repository = world.volsync.repository(path)
         if repository.lock and repository.lock != self._lock_owner(key):
             # the repository is locked, by any source that uses its path (facts/volsync#one-writer-per-repository)
             return now + _RETRY_IF_LOCKED
@@ -169,7 +168,7 @@ class VolSync(Controller):
             # The Pod was evicted or deleted: the Job creates another one, and this source keeps the lock.
             run.stage, run.until = "mover", now
             return now + _BACK_OFF
-        repository = volsync(world).repository(self._repository_path(world, key, replication))
+        repository = world.volsync.repository(self._repository_path(world, key, replication))
         logs = (
             self._back_up(world, replication, run, repository.path) if key[0] == _SOURCE else self._restore(world, key, replication, repository.path)
         )
@@ -209,7 +208,7 @@ class VolSync(Controller):
         for kind, name in (("Job", _job_name(key)), ("PersistentVolumeClaim", _job_name(key)), ("VolumeSnapshot", _job_name(key))):
             obj = self.get(world, kind, key[1], name)
             if obj is not None and is_active(obj):
-                volsync(world).snapshot_contents.pop(obj.get("status", {}).get("boundVolumeSnapshotContentName", ""), None)
+                world.volsync.snapshot_contents.pop(obj.get("status", {}).get("boundVolumeSnapshotContentName", ""), None)
                 self.delete(world, obj)
         for pod in self.list(world, "Pod", key[1]):
             if _is_owned_by(pod, key):
@@ -217,7 +216,7 @@ class VolSync(Controller):
 
     def _forget(self, world: Simulation, key: Key) -> None:
         self.runs.pop(key, None)
-        for repository in volsync(world).repositories.values():
+        for repository in world.volsync.repositories.values():
             if repository.lock == self._lock_owner(key):
                 repository.lock = ""
         self._delete_temporary_objects(world, key)
@@ -259,24 +258,24 @@ class VolSync(Controller):
             image = image_of(world, volume_of(world, self.cluster, key[1], replication["spec"]["sourcePVC"]))
             if image is None:
                 return False
-            run.content = ceph(world).content(world, image)
+            run.content = world.ceph.content(world, image)
             self._set_ready(world, snapshot, run.content)
         claim = self.get(world, "PersistentVolumeClaim", key[1], _job_name(key))
         return claim is not None and claim.get("status", {}).get("phase") == "Bound"
 
     def _set_ready(self, world: Simulation, snapshot: Object, content: Records) -> None:
         name = f"snapcontent-{snapshot['metadata']['uid']}"
-        volsync(world).snapshot_contents[name] = content
+        world.volsync.snapshot_contents[name] = content
         status = {"readyToUse": True, "boundVolumeSnapshotContentName": name, "creationTime": timestamp(world.now)}
         self.replace(world, {**snapshot, "status": status})
 
     # ---- restic ----
 
     def _back_up(self, world: Simulation, source: Object, run: Run, path: str) -> str:
-        empty = f"{self.cluster}/{source['metadata']['namespace']}/{source['metadata']['name']}" in volsync(world).empty
+        empty = f"{self.cluster}/{source['metadata']['namespace']}/{source['metadata']['name']}" in world.volsync.empty
         if not run.content or empty:
             return EMPTY_BACKUP_LOG
-        repository = volsync(world).repository(path)
+        repository = world.volsync.repository(path)
         parent = f"using parent snapshot {repository.backups[-1].id}" if repository.backups else "no parent snapshot found, will read all files"
         saved = repository.save(world, run.content, self.cluster)
         retain = source["spec"].get("restic", {}).get("retain")
@@ -291,7 +290,7 @@ class VolSync(Controller):
 
         See facts/volsync#success-without-data.
         """
-        backups = volsync(world).repository(path).backups
+        backups = world.volsync.repository(path).backups
         now = world.now
         name = f"volsync-{key[2]}-dest-{timestamp(now).translate(str.maketrans('', '', '-:TZ'))}"
         spec = {"source": {"persistentVolumeClaimName": _job_name(key)}, "volumeSnapshotClassName": "ceph-block"}

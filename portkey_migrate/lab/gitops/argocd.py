@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, new_or_old, owner_name, owner_reference
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd_sync import (
     FINALIZER,
     NAMESPACE,
@@ -110,7 +109,7 @@ class Applications(Controller):
 
     def _compare(self, world: Simulation, app: Object, revision: str = "") -> tuple[list[Resource], str]:
         source, name = app["spec"]["source"], app["metadata"]["name"]
-        manifests = environment_of(world).git.manifests(revision or source["targetRevision"], source["path"])
+        manifests = world.environment.git.manifests(revision or source["targetRevision"], source["path"])
         if manifests is None:
             return [], f"Failed to load target state: {source['path']}: app path does not exist"
         namespace = app["spec"]["destination"]["namespace"]
@@ -131,7 +130,7 @@ class Applications(Controller):
         else:
             synced = all(one.status == "Synced" for one in resources)
             new_status = {
-                "sync": {"status": "Synced" if synced else "OutOfSync", "revision": environment_of(world).git.commit(source["targetRevision"])},
+                "sync": {"status": "Synced" if synced else "OutOfSync", "revision": world.environment.git.commit(source["targetRevision"])},
                 "health": {"status": overall_health(resources)},
                 "resources": [one.line() for one in resources],
                 "conditions": [],
@@ -187,7 +186,7 @@ class Applications(Controller):
     def _finish_operation(self, world: Simulation, now: float, app: Object, running: Running) -> None:
         sync = running.operation.get("sync")
         revision = (sync or {}).get("revision") or app["spec"]["source"]["targetRevision"]
-        commit = environment_of(world).git.commit(revision)
+        commit = world.environment.git.commit(revision)
         state = dict(app.get("status", {}).get("operationState") or {})
         if sync is None:
             phase, message = "Error", "Invalid operation request: no operation specified"
@@ -220,7 +219,7 @@ class Applications(Controller):
         drifted = [one for one in resources if one.status == "OutOfSync" and (prune or not one.prune)]
         if not drifted:
             return None
-        commit, last = environment_of(world).git.commit(app["spec"]["source"]["targetRevision"]), app["status"].get("operationState") or {}
+        commit, last = world.environment.git.commit(app["spec"]["source"]["targetRevision"]), app["status"].get("operationState") or {}
         sync: dict[str, Any] = {"revision": commit, "prune": prune, "source": app["spec"]["source"]}
         if (last.get("syncResult") or {}).get("revision") == commit:
             if not automated.get("selfHeal"):
@@ -326,7 +325,7 @@ class ApplicationSets(Controller):
             yield from generator.get("list", {}).get("elements", ())
             git = generator.get("git")
             if git:
-                for path in sorted(environment_of(world).git.revisions.get(git["revision"], {})):
+                for path in sorted(world.environment.git.revisions.get(git["revision"], {})):
                     yield {"name": path.rpartition("/")[2], "path": path}
 
     def _restore(self, world: Simulation, appset: Object, current: Object, desired: Object) -> None:

@@ -14,7 +14,7 @@ from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.rules import validate, with_defaults
 from portkey_migrate.lab.api.updates import field_paths
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, updated_conditions
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import overlay
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import timestamp
@@ -94,7 +94,7 @@ class GitRepositories(Controller):
         repository = self.get(world, "GitRepository", *key)
         if repository is None or not is_active(repository) or repository["spec"].get("suspend"):
             return None
-        branch, git = repository["spec"]["ref"]["branch"], environment_of(world).git
+        branch, git = repository["spec"]["ref"]["branch"], world.environment.git
         folders, previous = git.revisions.get(branch), self.artifacts.get(key[1])
         if previous is not None and previous.folders is folders:  # no new commit
             return now + seconds(repository["spec"]["interval"])
@@ -356,7 +356,7 @@ class HelmReleases(Controller):
     def _render(self, world: Simulation, release: Object) -> list[Object]:
         """The objects of the chart: those of the app of its name in the world's file."""
         chart, values = release["spec"]["chart"]["spec"]["chart"], release["spec"].get("values", {})
-        app = environment_of(world).facts["apps"][chart]
+        app = world.environment.facts["apps"][chart]
         rendered = manifests(chart, {**app, "replicas": values.get("replicaCount", app.get("replicas", 1))})
         metadata = release["metadata"]
         labels = {f"{_HELM_GROUP}/name": metadata["name"], f"{_HELM_GROUP}/namespace": metadata["namespace"]}

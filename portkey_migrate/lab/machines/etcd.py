@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from dataclasses import dataclass
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 from portkey_migrate.lab.api import message
 from portkey_migrate.lab.api.message import Refused, Request
@@ -304,7 +304,7 @@ class ControlPlanes:
         etcd.settle(self.world.now)
         expelled, etcd.expelled = etcd.expelled, []
         for member in expelled:
-            self.world.parts["k3s"].member_removed(member)
+            self.world.k3s.member_removed(member)
         if etcd.next_change is not None:
             self.world.schedule(etcd.next_change, self.update, cluster)
 
@@ -331,7 +331,3 @@ def _needs_etcd(request: Request) -> bool:
     """Discovery, watches and reads of version 0 are answered from the memory of the API server."""
     cached = request.query.get("resourceVersion") == "0" or request.query.get("watch") in ("1", "true")
     return message.target_of(request.path) is not None and not (request.method == "GET" and cached)
-
-
-def control_planes(world: Simulation) -> ControlPlanes:
-    return cast("ControlPlanes", world.parts["control_planes"])

@@ -23,16 +23,15 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, updated_conditions
-from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.etcd import NOT_FOUND, TIMED_OUT, Cluster, ControlPlanes, EtcdError, Member, control_planes
-from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, machines_of
+from portkey_migrate.lab.machines.etcd import NOT_FOUND, TIMED_OUT, Cluster, EtcdError, Member
+from portkey_migrate.lab.machines.machine import Disk, Machine, Machines
 from portkey_migrate.lab.machines.nodes import register, start_kubelet, stop_kubelet
 from portkey_migrate.lab.objects.store import Writer, timestamp
-from portkey_migrate.lab.storage.folders import Folder, folders, nfs
+from portkey_migrate.lab.storage.folders import Folder
 from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.world import Simulation
 
@@ -55,6 +54,7 @@ class K3sServices:
     def __init__(self, world: Simulation) -> None:
         self.world = world
         self.started = 0
+        self.restored_to = 0.0  # the time of the snapshot whose database the cluster has got
         self.second_clusters: list[str] = []  # servers that founded a cluster of their own beside the existing one
         self.broken: set[str] = set()  # machines on which every start fails (for scenarios)
 
@@ -84,7 +84,7 @@ class K3sServices:
             except EtcdError:
                 content["tombstone"] = True
                 next_step = self.fail
-            self._planes.update(CLUSTER)
+            self.world.control_planes.update(CLUSTER)
         self._later(self.world.latency("k3s-start", name), self.fail if name in self.broken else next_step, name)
 
     def stop(self, name: str, *, clean: bool = True) -> None:
@@ -96,22 +96,22 @@ class K3sServices:
             self.end_process(name, content, clean=clean)
 
     def is_active(self, name: str) -> bool:
-        return NAME in machines_of(self.world).machines[name].processes
+        return NAME in self.world.machines.machines[name].processes
 
     def end_process(self, name: str, content: Content, *, clean: bool) -> None:
         """What the end of the K3s process of a machine means for its cluster."""
-        servers = self._planes.servers.setdefault(CLUSTER, set())
+        servers = self.world.control_planes.servers.setdefault(CLUSTER, set())
         is_last = servers == {name}
         servers.discard(name)
         member = (content["database"] or {}).get("member", "")
         if member:
             self._etcd.stop(self.world.now, member, clean=clean)
         stop_kubelet(self.world, CLUSTER, name)
-        self._planes.update(CLUSTER, planned=clean and (is_last or not self._serves_users()))
+        self.world.control_planes.update(CLUSTER, planned=clean and (is_last or not self._serves_users()))
 
     def _serves_users(self) -> bool:
         """Whether somebody gets an answer from K3s. When all apps were stopped, its API may end too."""
-        users = environment_of(self.world).users
+        users = self.world.environment.users
         return any(series and series[-1].answered_by == CLUSTER for series in users.series.values())
 
     # ---- events ----
@@ -124,9 +124,9 @@ class K3sServices:
             if member and not (self._etcd.accepts_writes(self.world.now) and member in self._etcd.members and not self._etcd.members[member].learner):
                 self._later(_WAITS_FOR_QUORUM, self.ready, name)
                 return
-            self._planes.servers.setdefault(CLUSTER, set()).add(name)
-            self._planes.update(CLUSTER)
-        elif not self._planes.accepts_writes(CLUSTER):
+            self.world.control_planes.servers.setdefault(CLUSTER, set()).add(name)
+            self.world.control_planes.update(CLUSTER)
+        elif not self.world.control_planes.accepts_writes(CLUSTER):
             self._later(_WAITS_FOR_QUORUM, self.ready, name)
             return
         machine.processes["ready"] = True
@@ -136,9 +136,9 @@ class K3sServices:
     def join(self, name: str) -> None:
         """Adds this server's new member through the server that its configuration names. It fails as long as that is impossible."""
         machine, content = self._machine(name)
-        through = machines_of(self.world).at(urlsplit(content["config"]["server"]).hostname or "")
+        through = self.world.machines.at(urlsplit(content["config"]["server"]).hostname or "")
         taken = any(_node_of(one.name) == name for one in self._etcd.members.values())  # "duplicate node name found"
-        if through is None or through.name not in self._planes.servers.get(CLUSTER, ()) or taken:
+        if through is None or through.name not in self.world.control_planes.servers.get(CLUSTER, ()) or taken:
             self.fail(name)
             return
         member_name = f"{name}-{self.world.rng('k3s/members').getrandbits(32):08x}"
@@ -159,7 +159,7 @@ class K3sServices:
         except EtcdError:
             self._later(_LEARNERS_EVERY, self.promote, name)
             return
-        self._planes.update(CLUSTER)
+        self.world.control_planes.update(CLUSTER)
         self.ready(name)
 
     def found(self, name: str) -> None:
@@ -188,11 +188,11 @@ class K3sServices:
 
     def member_removed(self, member: str) -> None:
         """The member's etcd has ended. K3s notes that in a file, and ends when its leases have run out."""
-        for name, machine in machines_of(self.world).machines.items():
+        for name, machine in self.world.machines.machines.items():
             disk = Machines.system_disk(machine)
             if machine.running == NAME and disk is not None and (disk.content["database"] or {}).get("member") == member:
                 disk.content["tombstone"] = True
-                self._planes.servers.get(CLUSTER, set()).discard(name)
+                self.world.control_planes.servers.get(CLUSTER, set()).discard(name)
                 self._later(_GIVES_UP_AFTER, self.fail, name)
 
     # ---- the node ----
@@ -200,7 +200,7 @@ class K3sServices:
     def register(self, name: str, by: Writer | None = None) -> None:
         """Creates the Node if it is missing, and writes the name of its etcd member."""
         _, content = self._machine(name)
-        member = self._etcd.members.get((content["database"] or {}).get("member", "")) if CLUSTER in self._planes.etcd else None
+        member = self._etcd.members.get((content["database"] or {}).get("member", "")) if CLUSTER in self.world.control_planes.etcd else None
         labels, annotations = {}, {}
         if content["role"] == "server":
             labels = {"node-role.kubernetes.io/control-plane": "true", "node-role.kubernetes.io/master": "true"}
@@ -217,35 +217,27 @@ class K3sServices:
     # ---- private ----
 
     @property
-    def _planes(self) -> ControlPlanes:
-        return control_planes(self.world)
-
-    @property
     def _etcd(self) -> Cluster:
-        return self._planes.etcd[CLUSTER]
+        return self.world.control_planes.etcd[CLUSTER]
 
     def _machine(self, name: str) -> tuple[Machine, Content]:
-        machine = machines_of(self.world).machines[name]
+        machine = self.world.machines.machines[name]
         disk = Machines.system_disk(machine)
         return machine, disk.content if disk is not None else {}
 
     def _later(self, seconds: float, event: Callable[[str], None], name: str) -> None:
         """Plans an event of the process that runs on a machine now."""
-        number = machines_of(self.world).machines[name].processes.get(NAME, 0)
+        number = self.world.machines.machines[name].processes.get(NAME, 0)
         self.world.schedule(self.world.now + seconds, self._unless_ended, event, name, number)
 
     def _unless_ended(self, event: Callable[[str], None], name: str, number: int) -> None:
-        if machines_of(self.world).machines[name].processes.get(NAME) == number:
+        if self.world.machines.machines[name].processes.get(NAME) == number:
             event(name)
 
 
 def _node_of(member: str) -> str:
     """The node of a member: the name without the random end."""
     return member.rpartition("-")[0]
-
-
-def k3s(world: Simulation) -> K3sServices:
-    return cast("K3sServices", world.parts["k3s"])
 
 
 # ---- snapshots ----
@@ -266,8 +258,8 @@ def save_to_snapshot(world: Simulation, machine: Machine) -> SavedK3s | None:
     """None for a machine that does not run K3s."""
     if machine.running != "k3s":
         return None
-    etcd = control_planes(world).etcd.get(CLUSTER)
-    volumes = {name: (claim, nfs(world).content(world, name)) for name, claim in folders(world).items.items() if name.startswith(f"{machine.name}:")}
+    etcd = world.control_planes.etcd.get(CLUSTER)
+    volumes = {name: (claim, world.nfs.content(world, name)) for name, claim in world.folders.items.items() if name.startswith(f"{machine.name}:")}
     objects = {kind: dict(shelf) for kind, shelf in world.store.objects[CLUSTER].items() if shelf}
     return SavedK3s(world.now, objects, copy.deepcopy(etcd.members) if etcd is not None else {}, volumes)
 
@@ -277,8 +269,8 @@ def restore_disk(world: Simulation, machine: Machine, saved: SavedK3s) -> None:
     if disk.content["role"] == "server":
         disk.content[_RESTORED] = saved
     for name, (claim, content) in saved.volumes.items():
-        folders(world).items[name] = claim
-        folder = nfs(world).folders.setdefault(name, Folder(name))
+        world.folders.items[name] = claim
+        folder = world.nfs.folders.setdefault(name, Folder(name))
         folder.base, folder.since = content, world.now
 
 
@@ -288,14 +280,14 @@ def start_with_restored_database(world: Simulation, machine: Machine) -> None:
     saved: SavedK3s | None = disk.content.pop(_RESTORED, None) if disk is not None else None
     if saved is None:
         return
-    etcd = control_planes(world).etcd.get(CLUSTER)
+    etcd = world.control_planes.etcd.get(CLUSTER)
     running = {member.id: member.up_since for member in etcd.members.values() if member.up_since is not None} if etcd is not None else {}
-    if running and saved.at <= world.parts.get("k3s_restored_to", 0.0):
+    if running and saved.at <= world.k3s.restored_to:
         return
     if etcd is not None and etcd.has_quorum:
-        world.parts["k3s"].broken.add(machine.name)
+        world.k3s.broken.add(machine.name)
         return
-    world.parts["k3s_restored_to"] = saved.at
+    world.k3s.restored_to = saved.at
     world.store.restore(CLUSTER, saved.objects, Writer("restore"))
     if etcd is not None:
         etcd.members, etcd.leader = copy.deepcopy(saved.members), ""
@@ -353,7 +345,7 @@ class EtcdMembers(Controller):
 
     def _remove(self, world: Simulation, key: Key, member_name: str) -> float | None:
         """Removes a member. Returns the seconds until the next attempt if that failed."""
-        planes = control_planes(world)
+        planes = world.control_planes
         etcd = planes.etcd[self.cluster]
         member = next((one.id for one in etcd.members.values() if one.name == member_name), None)
         world.cause = _requested_by(world, self.cluster, key[1])

@@ -16,9 +16,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.k3s import CLUSTER, NAME, k3s
-from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, Result, System, machines_of
+from portkey_migrate.lab.machines.k3s import CLUSTER, NAME
+from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, Result, System
 from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.world import Simulation
@@ -150,8 +149,8 @@ def _switch_restarts_on(_: Simulation, machine: Machine, __: Disk, ___: Fields) 
 def _stop(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["unit"] != _own_unit(disk):
         return done(code=5, stderr=f"Failed to stop {fields['unit']}: Unit {fields['unit']} not loaded.\n")
-    was_active = k3s(world).is_active(machine.name)
-    k3s(world).stop(machine.name)
+    was_active = world.k3s.is_active(machine.name)
+    world.k3s.stop(machine.name)
     return done(takes=world.latency("k3s-stop") if was_active else 0.02)
 
 
@@ -159,7 +158,7 @@ def _stop(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Re
 def _start(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     if fields["unit"] != _own_unit(disk):
         return done(code=5, stderr=f"Failed to start {fields['unit']}: Unit {fields['unit']} not found.\n")
-    k3s(world).start(machine.name)
+    world.k3s.start(machine.name)
     return done()
 
 
@@ -247,7 +246,7 @@ def _save(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Re
 
 
 def _servers(world: Simulation) -> Iterator[tuple[str, Disk]]:
-    for name, machine in machines_of(world).machines.items():
+    for name, machine in world.machines.machines.items():
         disk = Machines.system_disk(machine)
         if machine.running == NAME and disk is not None and disk.content["role"] == "server":
             yield name, disk
@@ -351,7 +350,7 @@ class K3s(System):
         assert disk is not None  # noqa: S101 (it is installed on a disk)
         machine.address = disk.content["node"]["ip"]
         if disk.content["enabled"]:
-            k3s(world).start(machine.name)
+            world.k3s.start(machine.name)
 
     def changes(self, line: str) -> bool:
         line = shlex.split(line)[-1] if line.startswith("sudo -n sh -c ") else line
@@ -363,6 +362,6 @@ class K3s(System):
     def stopped(self, world: Simulation, machine: Machine, disk: Disk | None, *, clean: bool) -> None:
         assert disk is not None  # noqa: S101 (it is installed on a disk)
         if machine.processes.pop(NAME, None) is not None:
-            k3s(world).end_process(machine.name, disk.content, clean=clean)
-        if (CLUSTER, machine.name) in environment_of(world).silent_nodes:
+            world.k3s.end_process(machine.name, disk.content, clean=clean)
+        if (CLUSTER, machine.name) in world.environment.silent_nodes:
             stop_containers(world, CLUSTER, machine.name)

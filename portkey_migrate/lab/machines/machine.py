@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -134,10 +134,6 @@ class Machines:
         return next((disk for device in machine.boots if (disk := machine.disks.get(device)) and disk.system == machine.running), None)
 
 
-def machines_of(world: Simulation) -> Machines:
-    return cast("Machines", world.parts["machines"])
-
-
 # ---- ssh ----
 # The command `ssh`: runs a command of root on a machine, if that is reachable.
 
@@ -159,7 +155,7 @@ def ssh_target(argv: Sequence[str]) -> tuple[str, str]:
 
 
 def _machine(world: Simulation, destination: str) -> Machine | None:
-    return machines_of(world).at(destination.rpartition("@")[2])
+    return world.machines.at(destination.rpartition("@")[2])
 
 
 def ssh(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
@@ -167,9 +163,9 @@ def ssh(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     machine, host = _machine(world, destination), destination.rpartition("@")[2]
     if machine is None:
         return {"code": SSH_FAILED, "stdout": "", "stderr": f"ssh: connect to host {host} port 22: No route to host\r\n", "takes": _CONNECT_TIMEOUT}
-    if not machines_of(world).system_of(machine).has_ssh:
+    if not world.machines.system_of(machine).has_ssh:
         return {"code": SSH_FAILED, "stdout": "", "stderr": f"ssh: connect to host {host} port 22: Connection refused\r\n", "takes": 0.01}
-    result = machines_of(world).run(machine.name, line)
+    result = world.machines.run(machine.name, line)
     return {**result, "takes": result["takes"] + world.latency("ssh")}
 
 
@@ -177,4 +173,4 @@ def ssh_changes(world: Simulation, argv: Sequence[str]) -> bool:
     """Whether the command changes the machine."""
     destination, line = ssh_target(argv)
     machine = _machine(world, destination)
-    return machine is not None and machines_of(world).system_of(machine).changes(line)
+    return machine is not None and world.machines.system_of(machine).changes(line)

@@ -15,10 +15,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.lab.app_facts import is_relay
 from portkey_migrate.lab.controllers.controller import is_active, updated_conditions
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.store import Object, Writer, timestamp
-from portkey_migrate.lab.storage.ceph import ceph
-from portkey_migrate.lab.storage.folders import nfs
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.controllers.kubelet import Kubelets
@@ -27,7 +24,7 @@ if TYPE_CHECKING:
 
 def stop_kubelet(world: Simulation, cluster: str, node: str) -> None:
     """The node reports nothing any more. Its containers continue."""
-    environment = environment_of(world)
+    environment = world.environment
     environment.silent_nodes.setdefault((cluster, node), world.now)
     environment.stopped_nodes.setdefault((cluster, node), "kubelet")
     notify_controllers(world, cluster, node)
@@ -35,18 +32,18 @@ def stop_kubelet(world: Simulation, cluster: str, node: str) -> None:
 
 def stop_containers(world: Simulation, cluster: str, node: str) -> None:
     """All processes of the node end at once, as when its power is cut. Ceph lists their volumes' watchers for another 30 s."""
-    environment = environment_of(world)
+    environment = world.environment
     environment.silent_nodes.setdefault((cluster, node), world.now)
     environment.stopped_nodes[cluster, node] = "all"
-    ceph(world).end_client(world, (cluster, node))
-    nfs(world).end_node(world, (cluster, node))
+    world.ceph.end_client(world, (cluster, node))
+    world.nfs.end_node(world, (cluster, node))
     notify_controllers(world, cluster, node)
     environment.users.update(world)
 
 
 def start_kubelet(world: Simulation, cluster: str, node: str) -> None:
     """The node reports again. Pods whose processes had ended start again; those that were deleted meanwhile disappear."""
-    environment = environment_of(world)
+    environment = world.environment
     if environment.silent_nodes.pop((cluster, node), None) is None:
         return
     restarts = environment.stopped_nodes.pop((cluster, node), "") == "all"
@@ -76,13 +73,13 @@ def register(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any
         lease_metadata = {"name": name, "namespace": LEASES, "ownerReferences": [owner]}
         spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": ""}
         lease = world.store.create(cluster, "Lease", {"kind": "Lease", "metadata": lease_metadata, "spec": spec}, by)
-        world.parts["leases"].nodes[lease["metadata"]["uid"]] = (cluster, name)
+        world.leases.nodes[lease["metadata"]["uid"]] = (cluster, name)
     return node
 
 
 def new_node(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any], metadata: Mapping[str, Any], system: str = "") -> Object:
     """A Node that is ready and has all images. `system`: its operating system, if the world's file does not name it."""
-    system = system or environment_of(world).facts["clusters"][cluster]["system"]
+    system = system or world.environment.facts["clusters"][cluster]["system"]
     identity = {"systemUUID": facts["uuid"]} if "uuid" in facts else {}
     capacity = {"cpu": facts["cpu"], "memory": facts["memory"], "pods": "110", **facts.get("resources", {})}
     status = {
@@ -100,7 +97,7 @@ def new_node(world: Simulation, cluster: str, name: str, facts: Mapping[str, Any
 def _pulled_images(world: Simulation) -> list[Object]:
     """The images that a node reports: all images of the world's file have been pulled before."""
     out = []
-    for tag, digest in sorted(environment_of(world).images.items()):
+    for tag, digest in sorted(world.environment.images.items()):
         repository = tag.rpartition(":")[0]
         size = 40_000_000 + int(hashlib.sha256(tag.encode()).hexdigest()[:7], 16)
         out.append({"names": [f"{repository}@{digest}", tag], "sizeBytes": size})
@@ -115,24 +112,24 @@ _NODE_CONTROLLERS = ("node-lifecycle-controller", "attachdetach-controller", "vo
 
 def freeze(world: Simulation, cluster: str, node: str, seconds: float | None = None) -> None:
     """Freezes a node for `seconds`, or forever without them."""
-    if (cluster, node) in environment_of(world).silent_nodes:
+    if (cluster, node) in world.environment.silent_nodes:
         return
-    environment_of(world).silent_nodes[cluster, node] = world.now
-    ceph(world).freeze_client(world, (cluster, node))
-    nfs(world).freeze(world, (cluster, node))
+    world.environment.silent_nodes[cluster, node] = world.now
+    world.ceph.freeze_client(world, (cluster, node))
+    world.nfs.freeze(world, (cluster, node))
     notify_controllers(world, cluster, node)
-    environment_of(world).users.update(world)
+    world.environment.users.update(world)
     if seconds is not None:
         world.schedule(world.now + seconds, thaw, world, cluster, node)
 
 
 def thaw(world: Simulation, cluster: str, node: str) -> None:
-    if (cluster, node) in environment_of(world).stopped_nodes or environment_of(world).silent_nodes.pop((cluster, node), None) is None:
+    if (cluster, node) in world.environment.stopped_nodes or world.environment.silent_nodes.pop((cluster, node), None) is None:
         return  # a machine that was switched off meanwhile does not continue
-    ceph(world).thaw_client(world, (cluster, node))
-    nfs(world).thaw(world, (cluster, node))
+    world.ceph.thaw_client(world, (cluster, node))
+    world.nfs.thaw(world, (cluster, node))
     notify_controllers(world, cluster, node)
-    environment_of(world).users.update(world)
+    world.environment.users.update(world)
 
 
 def freeze_nodes_of(world: Simulation, cluster: str, app: str, seconds: float | None = None) -> None:

@@ -9,9 +9,8 @@ import re
 from dataclasses import dataclass, field
 from typing import Literal
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import create_missing
-from portkey_migrate.lab.machines.machine import ISO, machines_of
+from portkey_migrate.lab.machines.machine import ISO
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_repository import bootstrap
 
@@ -46,7 +45,7 @@ _NAMES = re.compile(r"Do all host names lead to the ingress on (Talos|K3s)")
 
 def act(world: Simulation, question: str) -> None:
     """Does what a question is about, before it is answered with yes."""
-    machines = machines_of(world)
+    machines = world.machines
     for name in [one for one in _OFF.findall(question) if one in machines.machines]:
         machines.power_off(name, clean=True)
         if _FROM_DISK.search(question):
@@ -54,14 +53,14 @@ def act(world: Simulation, question: str) -> None:
     for name in [one for one in _FROM_ISO.findall(question) if one in machines.machines]:
         machines.machines[name].boots_next = ISO  # chosen in the menu of its firmware
         machines.power_on(name)
-    flux = environment_of(world).facts["clusters"].get("target", {}).get("flux")
+    flux = world.environment.facts["clusters"].get("target", {}).get("flux")
     if _FLUX.search(question) and flux:
         for obj in bootstrap(flux["path"]):
             create_missing(world, "target", obj)
     names = _NAMES.search(question)
     side = "target" if names is not None and names[1] == "Talos" else "source"
-    if names is not None and side in environment_of(world).ingresses:
-        dns, ingress = environment_of(world).dns, environment_of(world).ingresses[side]
+    if names is not None and side in world.environment.ingresses:
+        dns, ingress = world.environment.dns, world.environment.ingresses[side]
         for pattern in dns.records:
             dns.point(pattern, next(iter(ingress.addresses(world)), dns.records[pattern]))
-        environment_of(world).users.update(world)
+        world.environment.users.update(world)

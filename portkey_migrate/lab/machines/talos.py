@@ -13,12 +13,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import Any
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines import etcd as etcd_members
 from portkey_migrate.lab.machines import k3s_commands
-from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, Machines, System, machines_of
+from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, System
 from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.storage.folders import place
@@ -85,10 +84,6 @@ class Talos:
 
     # ---- where things are ----
 
-    @property
-    def machines(self) -> Machines:
-        return machines_of(self.world)
-
     def at(self, address: str) -> Running | None:
         """The machine that answers at an address."""
         for one in self.running.values():
@@ -104,10 +99,10 @@ class Talos:
 
     def addresses(self, one: Running) -> list[str]:
         configured = one.config.addresses if one.config else []
-        return configured or [self.machines.machines[one.machine].address]
+        return configured or [self.world.machines.machines[one.machine].address]
 
     def disk(self, one: Running) -> Disk | None:
-        return next((disk for disk in self.machines.machines[one.machine].disks.values() if disk.system == NAME), None)
+        return next((disk for disk in self.world.machines.machines[one.machine].disks.values() if disk.system == NAME), None)
 
     def disk_named(self, machine: Machine, name: str) -> Disk | None:
         """The installer follows links."""
@@ -142,7 +137,7 @@ class Talos:
 
     def start_api(self, one: Running) -> None:
         one.answers = True
-        self.machines.machines[one.machine].address = self.addresses(one)[0]
+        self.world.machines.machines[one.machine].address = self.addresses(one)[0]
         one.stage = "maintenance" if one.config is None else "booting" if one.config.is_control_plane else "running"
         if one.config:
             self._later(_BOOT_TIMEOUT, self.give_up_boot, one)
@@ -180,10 +175,10 @@ class Talos:
 
     def reboot(self, machine: str) -> None:
         """The machine starts again and boots the first device that it finds."""
-        computer = self.machines.machines[machine]
+        computer = self.world.machines.machines[machine]
         self.stop(computer, clean=True)
         computer.running = ""
-        self.world.schedule(self.world.now + self.world.latency("machine-boot", machine), self.machines.boot, machine)
+        self.world.schedule(self.world.now + self.world.latency("machine-boot", machine), self.world.machines.boot, machine)
 
     # ---- installation ----
 
@@ -193,7 +188,7 @@ class Talos:
         self._later(self.world.latency("talos-install", one.machine), self.finish_installation, one, config.documents)
 
     def finish_installation(self, one: Running, documents: list[dict[str, Any]]) -> None:
-        computer = self.machines.machines[one.machine]
+        computer = self.world.machines.machines[one.machine]
         disk = self.disk_named(computer, Config(documents).install_disk)
         assert disk is not None  # noqa: S101 (no installation begins without it)
         disk.system, disk.content = NAME, {"config": documents}
@@ -219,7 +214,7 @@ class Talos:
 
     def _new_name(self) -> str:
         """The name of the cluster that waits for its bootstrap; a further one gets a number."""
-        facts = environment_of(self.world).facts["clusters"]
+        facts = self.world.environment.facts["clusters"]
         for name, values in facts.items():
             if clusters.is_later(values):
                 taken = sum(one.name.partition("-again-")[0] == name for one in self.clusters)
@@ -319,7 +314,7 @@ class Talos:
             if found is not None:
                 self._later(_JOIN_INTERVAL, self.register, one)
             return
-        computer, config, role = self.machines.machines[one.machine], one.config, "node-role.kubernetes.io/control-plane"
+        computer, config, role = self.world.machines.machines[one.machine], one.config, "node-role.kubernetes.io/control-plane"
         labels = config.node_labels | ({role: ""} if config.is_control_plane else {})
         facts = {"ip": self.addresses(one)[0], "cpu": str(computer.cpu), "memory": f"{computer.memory}Mi", "labels": labels}
         taints = [] if config.accepts_pods and not (self.refuses_pods and config.is_control_plane) else [{"key": role, "effect": "NoSchedule"}]
@@ -376,22 +371,16 @@ class Talos:
             event(one, *args)
 
 
-def talos_of(world: Simulation) -> Talos:
-    if "talos" not in world.parts:
-        world.parts["talos"] = Talos(world)
-    return cast("Talos", world.parts["talos"])
-
-
 class TalosSystem(System):
     """Talos on a disk."""
 
     name = NAME
 
     def booted(self, world: Simulation, machine: Machine, disk: Disk | None) -> None:
-        talos_of(world).boot(machine, disk)
+        world.talos.boot(machine, disk)
 
     def stopped(self, world: Simulation, machine: Machine, disk: Disk | None, *, clean: bool) -> None:
-        talos_of(world).stop(machine, clean=clean)
+        world.talos.stop(machine, clean=clean)
 
 
 class TalosIso(TalosSystem):

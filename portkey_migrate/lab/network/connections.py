@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from portkey_migrate.lab.app_facts import RELAY, is_relay, part_of
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, items_at, key_of, new_or_old
 from portkey_migrate.lab.controllers.ingress import SERVICE, service_backends
-from portkey_migrate.lab.environment import environment_of
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -28,21 +27,19 @@ if TYPE_CHECKING:
 
 #: The name of an entrance's namespace, Deployment and Service.
 ENTRANCE = "pm-entrance"
-#: Parts of the simulation: the settings of each Pod by its uid, and the Services that have led to a relay on both clusters.
-_LOADED, CIRCLES = "relay-settings", "relay-circles"
 OTHER = {"source": "target", "target": "source"}
 _TO = "pm-to-"
 _SERVER = re.compile(r"^\s*server \S+ (\S+):(\d+)", re.MULTILINE)
 
 
-class _Settings(NamedTuple):
+class RelaySettings(NamedTuple):
     servers: frozenset[tuple[str, int]]  # address and port
     authority: str
 
 
-def _settings(world: Simulation, cluster: str, pod: Object) -> _Settings | None:
+def _settings(world: Simulation, cluster: str, pod: Object) -> RelaySettings | None:
     """What a Pod has read at its start; None while its Secret is missing. A later change of the Secret has no effect."""
-    loaded: dict[str, _Settings] = world.parts.setdefault(_LOADED, {})
+    loaded = world.environment.relay_settings
     uid = pod["metadata"]["uid"]
     if uid not in loaded:
         name = next(volume["secret"]["secretName"] for volume in pod["spec"]["volumes"] if "secret" in volume)
@@ -50,13 +47,13 @@ def _settings(world: Simulation, cluster: str, pod: Object) -> _Settings | None:
         if secret is None:
             return None
         servers = _SERVER.findall(base64.b64decode(secret["data"]["haproxy.cfg"]).decode())
-        loaded[uid] = _Settings(frozenset((address, int(port)) for address, port in servers), secret["data"]["ca.crt"])
+        loaded[uid] = RelaySettings(frozenset((address, int(port)) for address, port in servers), secret["data"]["ca.crt"])
     return loaded[uid]
 
 
 def reaches_entrance(world: Simulation, cluster: str, relay: Object) -> bool:
     """Whether a relay's Pod knows a port of a node of the other cluster that leads to an entrance with the same authority."""
-    far, own, runs = OTHER[cluster], _settings(world, cluster, relay), environment_of(world).runs_containers
+    far, own, runs = OTHER[cluster], _settings(world, cluster, relay), world.environment.runs_containers
     service = world.store.get(far, "Service", ENTRANCE, ENTRANCE) if far in world.store.objects else None
     if own is None or service is None:
         return False
@@ -67,7 +64,7 @@ def reaches_entrance(world: Simulation, cluster: str, relay: Object) -> bool:
     return any((theirs := _settings(world, far, pod)) is not None and theirs.authority == own.authority for pod in entrances)
 
 
-def _has_detour(world: Simulation, far: str, own: _Settings) -> bool:
+def _has_detour(world: Simulation, far: str, own: RelaySettings) -> bool:
     return any(found["spec"].get("externalTrafficPolicy") == "Cluster" for to in own.servers for found, _ in _entrances(world, far, "", *to))
 
 
@@ -98,7 +95,7 @@ class RelayWatcher(Controller):
             yield (), world.latency("relay-probe", self.cluster)
         service = metadata.get("labels", {}).get(SERVICE, "")
         if service.startswith(_TO) and all(_leads_to_relay(world, cluster, metadata["namespace"], service) for cluster in OTHER):
-            world.parts.setdefault(CIRCLES, set()).add(f"{metadata['namespace']}/{service}")
+            world.environment.relay_circles.add(f"{metadata['namespace']}/{service}")
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         near = OTHER[self.cluster]
@@ -125,7 +122,7 @@ class Listener(NamedTuple):
 
 def listens(world: Simulation, cluster: str, pod: Object, port: int) -> bool:
     """Whether a Pod accepts connections. It does so from the time it is ready until its process has ended (facts/kubernetes#terminating-pods)."""
-    if not is_ready(pod) or not environment_of(world).runs_containers(cluster, pod["spec"].get("nodeName", "")):
+    if not is_ready(pod) or not world.environment.runs_containers(cluster, pod["spec"].get("nodeName", "")):
         return False
     ports = [one.get("containerPort") for container in pod["spec"]["containers"] for one in container.get("ports", ())]
     return not ports or port in ports
@@ -136,7 +133,7 @@ def connect(world: Simulation, cluster: str, sender: str, address: str, port: in
     pod = next((one for one in world.store.objects[cluster]["Pod"].values() if one.get("status", {}).get("podIP") == address), None)
     if pod is not None:
         return listener_behind(world, cluster, pod, port, hops)
-    if port in INGRESS_PORTS and any(address in one.addresses(world) for one in environment_of(world).ingresses.values()):
+    if port in INGRESS_PORTS and any(address in one.addresses(world) for one in world.environment.ingresses.values()):
         return None  # an ingress expects HTTP and the name of a host
     for other in world.store.objects if hops > 0 else ():
         for service, service_port in _entrances(world, other, sender, address, port):
@@ -171,7 +168,7 @@ def _balanced(world: Simulation, cluster: str, sender: str, backends: Sequence[s
 def _entrances(world: Simulation, cluster: str, sender: str, address: str, port: int) -> Iterator[tuple[Object, int]]:
     """The Services that accept connections at an address of the home's network, each with its own port."""
     is_node = any(
-        {"type": "InternalIP", "address": address} in node["status"]["addresses"] and environment_of(world).runs_containers(cluster, name)
+        {"type": "InternalIP", "address": address} in node["status"]["addresses"] and world.environment.runs_containers(cluster, name)
         for (_, name), node in world.store.objects[cluster]["Node"].items()
     )
     for service in world.store.objects[cluster]["Service"].values():
@@ -198,13 +195,13 @@ def backends_of(world: Simulation, cluster: str, caller: Object, to: str) -> tup
         if name.endswith(".svc.cluster.local") and name != host:
             out += backends_of(world, cluster, caller, backend)
         else:
-            out.append(backend if name.replace(".", "").isdigit() else f"{environment_of(world).dns.resolve(name)}:{number}")
+            out.append(backend if name.replace(".", "").isdigit() else f"{world.environment.dns.resolve(name)}:{number}")
     return tuple(out)
 
 
 def needed_listeners(world: Simulation, cluster: str, pod: Object) -> tuple[Listener, ...] | None:
     """The Pods that this Pod needs for its own answers, such as a database; None if it cannot reach one of them."""
-    found = [call(world, cluster, pod, one["to"]) for one in part_of(environment_of(world).facts, pod).get("calls", ()) if one.get("needed")]
+    found = [call(world, cluster, pod, one["to"]) for one in part_of(world.environment.facts, pod).get("calls", ()) if one.get("needed")]
     return tuple(one for one in found if one is not None) if None not in found else None
 
 

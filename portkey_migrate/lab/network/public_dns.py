@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, new_or_old
 from portkey_migrate.lab.controllers.ingress import settings_of
@@ -28,10 +28,6 @@ class Zone:
     def __init__(self) -> None:
         self.owners: dict[str, str] = {}  # name → the owner in its TXT record
         self.deleted: list[tuple[float, str, str]] = []  # time, name, and the cluster whose external-dns deleted it
-
-
-def zone(world: Simulation) -> Zone:
-    return cast("Zone", world.parts["zone"])
 
 
 class ExternalDns(Controller):
@@ -56,7 +52,7 @@ class ExternalDns(Controller):
             for rule in one["spec"].get("rules", ())
             if rule.get("host")
         }
-        records = zone(world).owners
+        records = world.zone.owners
         for pod in self.list(world, "Pod"):
             container = pod["spec"]["containers"][0]
             if _IMAGE not in container["image"] or not is_ready(pod):
@@ -68,5 +64,5 @@ class ExternalDns(Controller):
             if options.get("policy", "sync") == "sync":
                 for host in sorted(name for name, other in records.items() if other == owner and name not in hosts):
                     del records[host]
-                    zone(world).deleted.append((now, host, self.cluster))
+                    world.zone.deleted.append((now, host, self.cluster))
         return None

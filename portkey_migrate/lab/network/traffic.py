@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.ingress import IngressController, Location
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.connections import INGRESS_PORTS, connect, listener_behind, needed_listeners
 from portkey_migrate.lab.programs.containers import Containers
 
@@ -84,7 +83,7 @@ def fingerprint(crt: str, cluster: str) -> str:
 
 
 def _ingress_at(world: Simulation, address: str) -> IngressController | None:
-    return next((one for one in environment_of(world).ingresses.values() if address in one.addresses(world)), None)
+    return next((one for one in world.environment.ingresses.values() if address in one.addresses(world)), None)
 
 
 def _own_page(ingress: IngressController, status: int) -> Answer:
@@ -141,12 +140,12 @@ def pod_answers(world: Simulation, cluster: str, namespace: str, name: str, port
     ports = (one for container in pod["spec"]["containers"] for one in container.get("ports", ()))
     if any(one.get("containerPort") == port and one.get("name") in _NOT_HTTP for one in ports):
         return None
-    failure = environment_of(world).broken_apps.get((cluster, namespace))
+    failure = world.environment.broken_apps.get((cluster, namespace))
     if isinstance(failure, int):
         return failure, {"content-type": "text/plain"}, b"internal error"
     if needed_listeners(world, cluster, pod) is None:
         return 500, {"content-type": "text/html"}, b"<h1>Error establishing a database connection</h1>"
-    answers = part_of(environment_of(world).facts, pod).get("answers", {"/": f"<title>{namespace}</title>"})
+    answers = part_of(world.environment.facts, pod).get("answers", {"/": f"<title>{namespace}</title>"})
     page = answers.get(path.partition("?")[0], answers.get("*"))
     if page is None:
         return 404, {"content-type": "text/plain"}, b"404 page not found"
@@ -157,5 +156,5 @@ def container_log(world: Simulation, cluster: str, namespace: str, pod: str, con
     printed = cast("Containers", world.controllers[f"{cluster}/{Containers.name}"]).log(world, namespace, pod, previous=previous)
     if printed is not None:
         return printed
-    written = environment_of(world).logs.get((cluster, namespace), f"{container} is starting in {pod}\n")
+    written = world.environment.logs.get((cluster, namespace), f"{container} is starting in {pod}\n")
     return f"{written}the process has ended\n" if previous else written

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.app_facts import APP, CONTROLLER, is_relay
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_ready, new_or_old
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.connections import backends_of, call, needed_listeners
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.storage.records import Records, union
@@ -51,7 +50,7 @@ class HostUsers(NamedTuple):
 
     def answer(self, world: Simulation) -> Answered:
         """Who would answer now. A write needs a ready Pod that has its volumes mounted for writing."""
-        answer = request(world, environment_of(world).dns.resolve(self.host), self.host, self.path, port=self.port)
+        answer = request(world, world.environment.dns.resolve(self.host), self.host, self.path, port=self.port)
         if not answer.cluster or answer.status not in _GOOD:
             return Answered("none")
         if not self.writes:
@@ -76,7 +75,7 @@ class Callers(NamedTuple):
 
     def answer(self, world: Simulation) -> Answered:
         caller = next((pod for pod in world.store.objects[self.cluster]["Pod"].values() if self._is_caller(pod) and is_ready(pod)), None)
-        if caller is None or not environment_of(world).runs_containers(self.cluster, caller["spec"].get("nodeName", "")):
+        if caller is None or not world.environment.runs_containers(self.cluster, caller["spec"].get("nodeName", "")):
             return Answered("idle")
         found = call(world, self.cluster, caller, self.to)
         if found is None:
@@ -163,14 +162,14 @@ class Users:
 
     def restart(self, world: Simulation) -> None:
         """Starts new intervals at the first command of `migrate`: earlier events do not count."""
-        world.parts["ceph"].restart_records(world)
-        world.parts["nfs"].restart_records(world)
-        world.parts["single-apps"].restart(world)
+        world.ceph.restart_records(world)
+        world.nfs.restart_records(world)
+        world.single_apps.restart(world)
         self.series = {name: [Interval(world.now, math.inf, client.period, *client.answer(world))] for name, client in self.clients.items()}
 
     def update(self, world: Simulation, folder: str = "") -> None:
         """Starts a new interval for each client whose answers have changed. `folder`: only that app has changed."""
-        world.parts["single-apps"].update(world)
+        world.single_apps.update(world)
         for name, client in self.clients.items():
             if folder and not client.depends_on(folder):
                 continue
@@ -240,10 +239,10 @@ class UserObserver(Controller):
 
     def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         namespace = new_or_old(old, new)["metadata"]["name" if kind == "Namespace" else "namespace"]  # its labels can block Pods
-        facts = environment_of(world).facts
+        facts = world.environment.facts
         for folder in [name for name, values in facts["apps"].items() if namespace in values.get("namespaces", (name,))] or [""]:
             yield (folder,), 0.0
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        environment_of(world).users.update(world, key[0])
+        world.environment.users.update(world, key[0])
         return None

@@ -23,7 +23,6 @@ from portkey_migrate.lab.controllers.kubelet import Kubelets
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.nodes import NodeLifecycle
 from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import make, token
 from portkey_migrate.lab.machines.nodes import new_node, start_kubelet, stop_containers
 from portkey_migrate.lab.network.connections import RelayWatcher
@@ -67,7 +66,7 @@ def prepare(world: Simulation, cluster: str, version: str) -> None:
 
 def create(world: Simulation, cluster: str, authority: str) -> None:
     """The API server runs for the first time. `authority`: its CA, as a kubeconfig contains it."""
-    environment_of(world).authorities[cluster] = authority
+    world.environment.authorities[cluster] = authority
     world.tokens[cluster] = {token(world, cluster): ADMINISTRATOR}
     for name in ("default", "kube-system", "kube-public", LEASES):
         make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}}, Writer("kube-apiserver"))
@@ -87,7 +86,7 @@ def register_node(world: Simulation, cluster: str, name: str, facts: Mapping[str
     if world.store.get(cluster, "Lease", LEASES, name) is None:
         lease_spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": ""}
         lease = make(world, cluster, {"kind": "Lease", "metadata": {"name": name, "namespace": LEASES}, "spec": lease_spec}, KUBELET)
-        world.parts["leases"].nodes[lease["metadata"]["uid"]] = (cluster, name)
+        world.leases.nodes[lease["metadata"]["uid"]] = (cluster, name)
 
 
 def mirror_api_server(world: Simulation, cluster: str, node: str, annotations: Mapping[str, str]) -> None:

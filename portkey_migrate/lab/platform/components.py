@@ -19,7 +19,6 @@ from portkey_migrate.lab.controllers.controller import Controller, Key, Object, 
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
 from portkey_migrate.lab.controllers.volsync import VolSync
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
@@ -299,7 +298,7 @@ def manifests(world: Simulation, component: Component, release: Release) -> list
 def _workload(world: Simulation, workload: Workload, release: Release) -> Object:
     name = workload.name.format(name=release.full_name, release=release.name)
     image = f"registry.lab/{workload.name.format(name=release.chart, release=release.chart)}:{release.version.lstrip('v')}"
-    environment_of(world).images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+    world.environment.images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
     labels = {"app.kubernetes.io/name": name, **(dict([workload.label]) if workload.label else {})}
     pod: Object = {"containers": [{"name": name, "image": image}]}
     if workload.host:
@@ -340,9 +339,9 @@ class Components(Controller):
         if not workloads:
             for name in self.running.pop(key[0], ()):
                 world.remove(name)
-                ingress = environment_of(world).ingresses.get(self.cluster)
+                ingress = world.environment.ingresses.get(self.cluster)
                 if ingress is not None and ingress.name == name:
-                    del environment_of(world).ingresses[self.cluster]
+                    del world.environment.ingresses[self.cluster]
         elif key[0] not in self.running and all(_is_available(one) for one in workloads):
             namespace = workloads[0]["metadata"]["namespace"]
             if all(world.store.serves(self.cluster, kind) for kind in component.watches) and _ONLY_IN.get(key[0], namespace) == namespace:
@@ -360,7 +359,7 @@ class Components(Controller):
 
     def _start(self, world: Simulation, component: Component) -> None:
         component.started(world, self.cluster)
-        environment, names = environment_of(world), []
+        environment, names = world.environment, []
         for controller in [controller_type(self.cluster) for controller_type in component.controllers]:
             if isinstance(controller, IngressController):
                 environment.ingresses[self.cluster] = controller

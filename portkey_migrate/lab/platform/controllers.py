@@ -31,7 +31,6 @@ from portkey_migrate.lab.controllers.secrets import ExternalSecrets
 from portkey_migrate.lab.initial_objects import certificate, secret_value
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.programs.program import words_of
-from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.volumes import claims, image_of, node_ip, volume_of
 
 if TYPE_CHECKING:
@@ -220,7 +219,7 @@ class GpuDevices(Controller):
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         node = self.get(world, "Node", "", key[0])
-        machine = world.parts["machines"].machines.get(key[0]) if "machines" in world.parts else None
+        machine = world.machines.machines.get(key[0])
         ready = any(pod["spec"].get("nodeName") == key[0] for pod in _ready_pods(self, world, GPU_PLUGIN))
         if node is not None and machine is not None and any(one == GPU or _INTEGRATED_GPU in one for one in machine.devices):
             shared = max((int(one["spec"].get("sharedDevNum", 1)) for one in self.list(world, "GpuDevicePlugin")), default=1)
@@ -328,8 +327,8 @@ class Snapshots(Controller):
         if image is None:
             return now + _NEXT_LOOK
         content = f"snapcontent-{snapshot['metadata']['uid']}"
-        world.parts["volsync"].snapshot_contents[content] = ceph(world).content(world, image)
-        files = files_of(world)
+        world.volsync.snapshot_contents[content] = world.ceph.content(world, image)
+        files = world.environment.files
         files[content] = dict(files.get(image.name, {}))
         status = {"readyToUse": True, "boundVolumeSnapshotContentName": content, "creationTime": timestamp(now), "error": None}
         self.patch(world, snapshot, {"status": status})
@@ -371,7 +370,7 @@ class Programs(Controller):
 
     def _files(self, world: Simulation, namespace: str, claim: str) -> dict[str, str]:
         """The files of a claim's volume. One that was restored from a snapshot begins with those of the snapshot."""
-        volume, files = volume_of(world, self.cluster, namespace, claim), files_of(world)
+        volume, files = volume_of(world, self.cluster, namespace, claim), world.environment.files
         image = image_of(world, volume)
         if image is None:
             return {} if volume is None else files.setdefault(volume["metadata"]["name"], {})
@@ -381,9 +380,3 @@ class Programs(Controller):
             snapshot = self.get(world, "VolumeSnapshot", namespace, source.get("name", "")) or {}
             files[image.name] = dict(files.get(snapshot.get("status", {}).get("boundVolumeSnapshotContentName", ""), {}))
         return files[image.name]
-
-
-def files_of(world: Simulation) -> dict[str, dict[str, str]]:
-    """The part `files` of the simulation: image, other volume or content of a snapshot → path → text."""
-    files: dict[str, dict[str, str]] = world.parts.setdefault("files", {})
-    return files

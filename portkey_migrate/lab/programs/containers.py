@@ -9,7 +9,6 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab.controllers.controller import Controller, Key, Object, ended, exit_state, is_active, key_of, new_or_old
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.programs.program import Exit, Program, words_of
 from portkey_migrate.lab.programs.restic import Restic
@@ -60,7 +59,7 @@ class Containers(Controller):
         if pod is None or pod["status"].get("phase") != "Running":
             return None
         uid = pod["metadata"]["uid"]
-        if not environment_of(world).runs_containers(self.cluster, pod["spec"]["nodeName"]):
+        if not world.environment.runs_containers(self.cluster, pod["spec"]["nodeName"]):
             return now + 1.0
         if now < self.restart_at.get(uid, 0.0):
             return self.restart_at[uid]

@@ -12,11 +12,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.programs.program import Exit, Object, Program
 from portkey_migrate.lab.storage import volumes
-from portkey_migrate.lab.storage.exports import Repository, ResticError, Snapshot, exports, find
+from portkey_migrate.lab.storage.exports import Repository, ResticError, Snapshot, find
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -67,10 +66,10 @@ class Restic(Program):
         if self.options.command == "restore" and ":" not in self.options.place:  # the whole snapshot, which has the folder /volume
             folder += "/volume"
         self.data = volumes.mounted_at(world, self.cluster, self.pod, folder)
-        volume = part_of(environment_of(world).facts, self.pod).get("volume") or {}
+        volume = part_of(world.environment.facts, self.pod).get("volume") or {}
         self.size: tuple[int, int] = (volume.get("files", 1000), volume.get("bytes", 50_000_000))
         rates = _SAVE if self.options.command == "backup" else _RESTORE
-        self.seconds = (_START + self.size[0] * rates[0] + self.size[1] * rates[1]) * exports(world).slowness
+        self.seconds = (_START + self.size[0] * rates[0] + self.size[1] * rates[1]) * world.exports.slowness
         if self.options.command == "backup":
             if not self.options.force and any(one.host == self.options.host for one in self.repository.snapshots):
                 self.seconds *= _AGAIN["backup"]
@@ -89,17 +88,17 @@ class Restic(Program):
         secret = next(one["secretRef"]["name"] for container in self.pod["spec"]["containers"] for one in container["envFrom"])
         data = (world.store.get(self.cluster, "Secret", self.pod["metadata"]["namespace"], secret) or {}).get("data", {})
         address, password = (base64.b64decode(data.get(f"RESTIC_{key}", "")).decode() for key in ("REPOSITORY", "PASSWORD"))
-        return exports(world).open(world, address, password)
+        return world.exports.open(world, address, password)
 
     def _saved(self, world: Simulation) -> None:
         one = Snapshot("", self.options.host, self.options.tag, world.now, self.seconds, *self.size, self.content)
-        one = exports(world).save(world, self.repository, one)
+        one = world.exports.save(world, self.repository, one)
         files, size = self.size
         times = {"backup_start": timestamp(world.now - self.seconds), "backup_end": timestamp(world.now)}
         self._write(message_type="summary", total_files_processed=files, total_bytes_processed=size, snapshot_id=one.id, **times)
 
     def _restored(self, world: Simulation) -> None:
-        if exports(world).damaged:
+        if world.exports.damaged:
             error = {"message": f"Unexpected content in {self.options.target}/volume/data, starting at offset 0"}
             self._write(message_type="error", error=error, during="restore", item="/volume/data")
             raise ResticError(1, "There were 1 errors\n")

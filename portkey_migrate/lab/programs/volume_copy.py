@@ -17,11 +17,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.controller import items_at
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.connections import connect
 from portkey_migrate.lab.programs.program import Exit, Object, Program
 from portkey_migrate.lab.storage import volumes
-from portkey_migrate.lab.storage.folders import folders
 from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.storage.volumes import node_ip
 
@@ -146,7 +144,7 @@ class VolumeCopy(Program):
         return self._end_request(now, NO_CONNECTION if reason == "no-connection" else FAILED)
 
     def _connect(self, world: Simulation, now: float) -> float | Exit | None:
-        if self.data in folders(world).unfinished:
+        if self.data in world.folders.unfinished:
             return self._failed(now, "This volume holds an unfinished copy, so it cannot be the source of another one", "unfinished-source")
         address = self.request["to"]
         host, _, port = address.rpartition(":")
@@ -173,7 +171,7 @@ class VolumeCopy(Program):
             volumes.keep(world, receiver.data)
         arrived = volumes.begin_copy(world, receiver.data, (receiver.cluster, receiver.pod["spec"]["nodeName"]))
         self.has_index = self.has_index or (self.options.side == "serve" and not arrived)  # it computes the checksums of what it sends
-        self._begin(now, "send", folders(world).scan_seconds + max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
+        self._begin(now, "send", world.folders.scan_seconds + max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
         return now
 
     def _copy(self, world: Simulation, now: float) -> float | Exit | None:
@@ -182,7 +180,7 @@ class VolumeCopy(Program):
             return min(self.ends, now + max(1.0, (self.ends - self.began) / _LINES))
         if self.phase == "send" and (self.options.side == "serve" or self.options.last or self.options.compare):
             assert self.receiver is not None  # noqa: S101 (a pass has one)
-            is_known = self.has_index or self.request.get("since_mark") or self.receiver.data in folders(world).compared
+            is_known = self.has_index or self.request.get("since_mark") or self.receiver.data in world.folders.compared
             self._begin(now, "compare", (_CHANGED if is_known else 1.0) * self._size(world).seconds(_COMPARE))
             return now
         return self._end_pass(world, now)
@@ -194,7 +192,7 @@ class VolumeCopy(Program):
             self._disconnect(world)
             return self._failed(now, "'data' has changed during the last pass. Something still writes to the volume", "still-written")
         if self.request.get("compare"):
-            folders(world).compared.add(receiver.data)
+            world.folders.compared.add(receiver.data)
         volumes.end_copy(world, receiver.data, 1.0, content=self.content, is_whole=is_last)
         whole = hashlib.sha256(repr(self.content).encode()).hexdigest() if is_last else None
         size, self.receiver, self.has_index = self._size(world), None, True
@@ -214,7 +212,7 @@ class VolumeCopy(Program):
 
     def _is_alive(self, world: Simulation, other: VolumeCopy) -> bool:
         uid, node = other.pod["metadata"]["uid"], other.pod["spec"]["nodeName"]
-        return _containers(world, other.cluster).processes.get(uid) is other and environment_of(world).runs_containers(other.cluster, node)
+        return _containers(world, other.cluster).processes.get(uid) is other and world.environment.runs_containers(other.cluster, node)
 
     def _begin(self, now: float, phase: str, seconds: float) -> None:
         self.phase, self.began, self.ends = phase, now, now + seconds
@@ -228,7 +226,7 @@ class VolumeCopy(Program):
 
     def _size(self, world: Simulation) -> Size:
         """What the world's file says about the app's volume."""
-        volume = part_of(environment_of(world).facts, self.pod).get("volume") or {}
+        volume = part_of(world.environment.facts, self.pod).get("volume") or {}
         return Size(volume.get("files", 1000), volume.get("bytes", 50_000_000))
 
 

@@ -8,10 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import Any
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.pve import vms
 from portkey_migrate.lab.pve.endpoints import TOKEN, USER, PveError
 from portkey_migrate.lab.pve.vms import Storage, Vm
@@ -209,7 +208,7 @@ class UsbDevices:
 
     def reaches(self, node: str, name: str) -> bool:
         """Whether programs on a node can open the device: its VM has it, and it is plugged into the VM's host."""
-        device, vms = self.devices[name], self.world.parts["pve"].vms.values()
+        device, vms = self.devices[name], self.world.pve.vms.values()
         vm = next((one for one in vms if one.name == node), None)
         if vm is None or vm.node != device.host:
             return False
@@ -226,7 +225,7 @@ class UsbDevices:
         for cluster in self.world.store.objects if self.devices else ():
             kubelets: Any = self.world.controllers.get(f"{cluster}/kubelet")
             for pod in self.world.store.list(cluster, "Pod") if kubelets is not None else ():
-                if part_of(environment_of(self.world).facts, pod).get("device"):
+                if part_of(self.world.environment.facts, pod).get("device"):
                     kubelets.enqueue((pod["metadata"]["namespace"], pod["metadata"]["name"]), self.world.now)
                     self.world.wake(kubelets.name, self.world.now)
 
@@ -234,12 +233,8 @@ class UsbDevices:
         """The operator said yes to a question. If it asks to plug a device into a host that it names, this has been done."""
         if not self.devices or self.is_forgotten:
             return
-        hosts = [host for host in self.world.parts["pve"].hosts if re.search(rf"\b{re.escape(host)}\b", question)]
+        hosts = [host for host in self.world.pve.hosts if re.search(rf"\b{re.escape(host)}\b", question)]
         for name, device in self.devices.items():
             elsewhere = [host for host in hosts if host != device.host]
             if len(elsewhere) == 1 and _ASKS_TO_PLUG.search(question) and _DEVICE.search(question):
                 self.plug(name, elsewhere[0])
-
-
-def usb_devices(world: Simulation) -> UsbDevices:
-    return cast("UsbDevices", world.parts["usb"])

@@ -13,17 +13,16 @@ import json
 import shlex
 import uuid
 from collections.abc import Callable, Mapping
-from typing import Any, cast
+from typing import Any
 
 from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.machines.k3s import restore_disk, save_to_snapshot
-from portkey_migrate.lab.machines.machine import Machine, machines_of
+from portkey_migrate.lab.machines.machine import Machine
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.pve import vms
 from portkey_migrate.lab.pve.endpoints import CLUSTER, OPTIONS, USER, PveError, find_endpoint, param_of, parameters_of
-from portkey_migrate.lab.pve.hosts import Reads, Task, Values, usb_devices
+from portkey_migrate.lab.pve.hosts import Reads, Task, Values
 from portkey_migrate.lab.pve.vms import Snapshot, Vm
-from portkey_migrate.lab.world import Simulation
 
 _SHUTDOWN_TIMEOUT = 60.0  # seconds until a shutdown gives up
 
@@ -102,7 +101,7 @@ class Pve(Reads):
 
     def finish_update(self, vm: Vm, changes: dict[str, str], deleted: list[str], force: bool) -> None:  # noqa: FBT001 (an event's arguments are a tuple)
         vms.update(vm, self.hosts[vm.node].storages, changes, deleted, self._new_mac(), force=force)
-        usb_devices(self.world).wake_pods()
+        self.world.usb.wake_pods()
 
     def _new_mac(self) -> str:
         """Drawn for each change, so that a repeated request does not shift later ones."""
@@ -136,7 +135,7 @@ class Pve(Reads):
         except PveError as error:
             self._forget(vm)
             raise PveError(500, f"unable to create VM {vm.vmid} - {error.reason}") from None
-        machines = machines_of(self.world)
+        machines = self.world.machines
         vm.machine.name = vm.name if vm.name not in machines.machines else f"{vm.name}-{vm.vmid}"
         machines.machines[vm.machine.name] = vm.machine
         vms.connect(vm, storages)
@@ -150,7 +149,7 @@ class Pve(Reads):
         return self._start_task(vm, "qmdestroy", self.finish_destruction, (), "vm-config")
 
     def finish_destruction(self, vm: Vm) -> None:
-        machines_of(self.world).machines.pop(vm.machine.name, None)
+        self.world.machines.machines.pop(vm.machine.name, None)
         self._forget(vm)
 
     def _forget(self, vm: Vm) -> None:
@@ -178,14 +177,14 @@ class Pve(Reads):
         if self._memory_in_use(host.name) + vm.memory > host.memory:
             raise PveError(500, "start failed: QEMU exited with code 1")
         vms.connect(vm, storages)
-        machines_of(self.world).power_on(vm.machine.name)
+        self.world.machines.power_on(vm.machine.name)
 
     def _stop(self, vm: Vm, _: Any, __: Any, request: Request) -> str:
         self._record(request, "stop", "VM", str(vm.vmid), changed=vm.status == "running")
         return self._start_task(vm, "qmstop", self.finish_stop, (), "vm-start")
 
     def finish_stop(self, vm: Vm, clean: bool = False) -> None:  # noqa: FBT001, FBT002 (an event's arguments are a tuple)
-        machines_of(self.world).power_off(vm.machine.name, clean=clean)
+        self.world.machines.power_off(vm.machine.name, clean=clean)
         vms.apply_pending(vm)
 
     def _shutdown(self, vm: Vm, _: Any, parameters: Values, request: Request) -> str:
@@ -194,7 +193,7 @@ class Pve(Reads):
         timeout, world = float(parameters.get("timeout", _SHUTDOWN_TIMEOUT)), self.world
         takes = world.latency("machine-shutdown", vm.machine.name)
         # A VM that is configured for a guest agent, but runs none, does not get the request (facts/proxmox#shutdowns).
-        ignored = not vm.machine.running or (vm.has_agent and not machines_of(world).has_agent(vm.machine.name))
+        ignored = not vm.machine.running or (vm.has_agent and not world.machines.has_agent(vm.machine.name))
         if vm.status == "running" and (ignored or takes > timeout):
             return self._start_task(vm, "qmshutdown", self.finish_hanging_shutdown, (parameters.get("forceStop") == "1",), timeout)
         return self._start_task(vm, "qmshutdown", self.finish_stop, (True,), takes if vm.status == "running" else 0.5)
@@ -211,7 +210,7 @@ class Pve(Reads):
             raise PveError(500, "No QEMU guest agent configured")
         if vm.status == "stopped":
             raise PveError(500, f"VM {vm.vmid} is not running")
-        if not machines_of(self.world).has_agent(vm.machine.name):
+        if not self.world.machines.has_agent(vm.machine.name):
             raise PveError(500, "QEMU guest agent is not running")
 
     def _agent_exec(self, vm: Vm, _: Any, parameters: Values, request: Request) -> Any:
@@ -219,7 +218,7 @@ class Pve(Reads):
         self.pids += 1
         command = parameters["command"]
         line = command[2] if command[:2] == ["sh", "-c"] else shlex.join(command)
-        result = machines_of(self.world).run(vm.machine.name, line)
+        result = self.world.machines.run(vm.machine.name, line)
         self._record(request, "exec", "Command", f"{vm.vmid}/{self.pids}", changed=True)
         self._commands[self.pids] = {**result, "ends": self.world.now + result["takes"]}
         return {"pid": self.pids}
@@ -281,7 +280,7 @@ class Pve(Reads):
         vm.parent = removed.parent if vm.parent == name else vm.parent
 
     def finish_rollback(self, vm: Vm, name: str) -> None:
-        machines_of(self.world).power_off(vm.machine.name, clean=False)
+        self.world.machines.power_off(vm.machine.name, clean=False)
         snapshot = next(one for one in vm.snapshots if one.name == name)
         vms.roll_back(vm, self.hosts[vm.node].storages, snapshot)
         if snapshot.k3s is not None:
@@ -338,7 +337,3 @@ class Pve(Reads):
     def _record(self, request: Request, verb: str, kind: str, name: str, *, changed: bool) -> None:
         by = Writer(request.actor, request.session, request.headers.get("x-portkey-step", ""), verb)
         self.world.store.record(CLUSTER, kind, "", name, by, 200, changed=changed)
-
-
-def pve(world: Simulation) -> Pve:
-    return cast("Pve", world.parts["pve"])

@@ -10,8 +10,6 @@ from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.scenarios.changes import commit_change
 from portkey_migrate.lab.scenarios.scenario import scenario
-from portkey_migrate.lab.storage.exports import exports
-from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.world import Simulation
 
 _BACKUP_AGE = 31 * 3600.0
@@ -24,7 +22,7 @@ def backup_31h_old(world: Simulation, app: str) -> None:
         logs = "Fatal: unable to open config file: stat /repository/config: stale NFS file handle\nIs there a repository at the following location?"
         status = {"lastSyncTime": timestamp(world.now - _BACKUP_AGE), "latestMoverStatus": {"result": "Failed", "logs": logs}}
         world.store.patch("source", "ReplicationSource", app, source["metadata"]["name"], {"status": status}, INITIAL_WRITER)
-    for repository in volsync(world).repositories.values():
+    for repository in world.volsync.repositories.values():
         repository.backups = [one for one in repository.backups if one.t <= world.now - _BACKUP_AGE]
 
 
@@ -106,7 +104,7 @@ def target_backup_empty(world: Simulation, app: str) -> None:
     The target's first backup finds an empty directory and is reported as Successful, so the app would wrongly count as protected.
     """
     for source in world.store.list("source", "ReplicationSource", app):
-        volsync(world).empty.add(f"target/{app}/{source['metadata']['name']}")
+        world.volsync.empty.add(f"target/{app}/{source['metadata']['name']}")
 
 
 @scenario()
@@ -115,7 +113,7 @@ def downtime_too_long(world: Simulation, _app: str) -> None:
 
     The server with the repository for exports is so slow that the downtime would be longer than the plan allows.
     """
-    exports(world).slowness = 1700.0
+    world.exports.slowness = 1700.0
 
 
 @scenario(subject="node", methods=("convert-stopped",))
@@ -124,7 +122,7 @@ def export_key_lost(world: Simulation, _app: str) -> None:
 
     The repository for exports has another password than the one that the operator's machine knows.
     """
-    for repository in exports(world).repositories.values():
+    for repository in world.exports.repositories.values():
         repository.password = "changed"  # noqa: S105 (of the lab)
 
 
@@ -134,7 +132,7 @@ def export_missing(world: Simulation, _app: str) -> None:
 
     Somebody has removed the snapshots of K3s' objects from the repository.
     """
-    for repository in exports(world).repositories.values():
+    for repository in world.exports.repositories.values():
         repository.snapshots = [one for one in repository.snapshots if not one.text]
 
 
@@ -152,7 +150,7 @@ def export_on_k3s(world: Simulation, _app: str) -> None:
 @scenario(passes=True)
 def exports_full(world: Simulation, _app: str) -> None:
     """The repository for exports has no room left."""
-    exports(world).full = True
+    world.exports.full = True
 
 
 @scenario(passes=True)
@@ -161,4 +159,4 @@ def restore_differs(world: Simulation, _app: str) -> None:
 
     What restic restores differs from what it has saved: the repository's disk is damaged.
     """
-    exports(world).damaged = True
+    world.exports.damaged = True

@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import cache
 
 from portkey_migrate.lab import app_facts
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.scenarios import backups, clusters, gitops, k3s, storage, talos, traffic, vms, workloads, writers
 from portkey_migrate.lab.scenarios.scenario import Scenario
 from portkey_migrate.lab.world import Simulation
@@ -32,7 +31,7 @@ def apply(world: Simulation, name: str, app: str = "") -> Scenario:
 
     The default is the first app of the world, or, for a scenario of a task, the first with a backup; and the last node of the source.
     """
-    environment = environment_of(world)
+    environment = world.environment
     scenario = registry()[name]
     if scenario.subject == "node":
         nodes = list(environment.facts["clusters"]["source"]["nodes"])
@@ -49,7 +48,7 @@ def apply(world: Simulation, name: str, app: str = "") -> Scenario:
 
 
 def _apply(world: Simulation, scenario: Scenario, subject: str) -> None:
-    environment = environment_of(world)
+    environment = world.environment
     world.cause = f"scenario {scenario.name}"
     scenario.apply(world, subject)
     world.cause = ""

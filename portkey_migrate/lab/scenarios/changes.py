@@ -5,17 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
-from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.machines.k3s import CLUSTER
-from portkey_migrate.lab.machines.machine import Disk, Machine, machines_of
+from portkey_migrate.lab.machines.machine import Disk, Machine
 from portkey_migrate.lab.machines.nodes import freeze_nodes_of
 from portkey_migrate.lab.objects.store import Object, merge_patch
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import Storage, Vm
-from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.volumes import image_of
 from portkey_migrate.lab.world import Simulation
 
@@ -29,10 +25,10 @@ def request_refresh(world: Simulation, cluster: str, app: str) -> None:
 
 def commit_change(world: Simulation, cluster: str, app: str, edit: Callable[[dict[str, Any]], dict[str, Any]]) -> None:
     """Changes an app's manifests in Git, as a commit does. `edit` gets each manifest and returns the new one."""
-    revision = environment_of(world).facts["clusters"][cluster]["argocd"]["revision"]
-    paths = environment_of(world).git.revisions[revision]
+    revision = world.environment.facts["clusters"][cluster]["argocd"]["revision"]
+    paths = world.environment.git.revisions[revision]
     folder = next(path for path in paths if path.rpartition("/")[2] == app)
-    environment_of(world).git.revisions[revision] = {**paths, folder: [edit(one) for one in paths[folder]]}
+    world.environment.git.revisions[revision] = {**paths, folder: [edit(one) for one in paths[folder]]}
     request_refresh(world, cluster, app)
 
 
@@ -72,7 +68,7 @@ def open_image_elsewhere(world: Simulation, app: str) -> None:
     for volume in volumes(world, "source", app):
         image = image_of(world, volume)
         if image is not None and OTHER_CLIENT not in image.clients:
-            ceph(world).map_image(world, OTHER_CLIENT, OTHER_CLIENT_ADDRESS, image, writes=False)
+            world.ceph.map_image(world, OTHER_CLIENT, OTHER_CLIENT_ADDRESS, image, writes=False)
 
 
 def freeze_and_delete(world: Simulation, cluster: str, app: str) -> None:
@@ -87,12 +83,12 @@ def freeze_and_delete(world: Simulation, cluster: str, app: str) -> None:
 
 
 def vm_of(world: Simulation, node: str) -> Vm:
-    return next(one for one in pve(world).vms.values() if one.name == node)
+    return next(one for one in world.pve.vms.values() if one.name == node)
 
 
 def disk_storage(world: Simulation, node: str) -> Storage:
     """The storage with the disks of the node's VM."""
-    return pve(world).hosts[vm_of(world, node).node].storages["local-lvm"]
+    return world.pve.hosts[vm_of(world, node).node].storages["local-lvm"]
 
 
 def k3s_disk(world: Simulation, node: str) -> Disk:
@@ -103,5 +99,5 @@ def k3s_disk(world: Simulation, node: str) -> Disk:
 
 def other_server(world: Simulation, node: str) -> Machine:
     """Another K3s server that runs."""
-    name = min(control_planes(world).servers[CLUSTER] - {node})
-    return machines_of(world).machines[name]
+    name = min(world.control_planes.servers[CLUSTER] - {node})
+    return world.machines.machines[name]

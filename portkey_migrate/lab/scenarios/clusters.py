@@ -5,11 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from portkey_migrate.lab.api.rights import Rule
-from portkey_migrate.lab.commands.ansible import NO_MACHINES
-from portkey_migrate.lab.commands.helm import KILLED
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, workload_spec
-from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.scenarios.changes import patch_all
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
@@ -39,7 +35,7 @@ def control_planes_refuse_pods(world: Simulation, _node: str) -> None:
 
     The machine configuration does not let Pods run on control planes, which is the default (facts/talos#machine-configuration).
     """
-    talos_of(world).refuses_pods = True
+    world.talos.refuses_pods = True
     for node in world.store.list("target", "Node"):
         if _TAINT["key"] in node["metadata"].get("labels", {}):
             world.store.patch("target", "Node", "", node["metadata"]["name"], {"spec": {"taints": [_TAINT]}}, INITIAL_WRITER)
@@ -51,7 +47,7 @@ def helm_interrupted(world: Simulation, _app: str) -> None:
 
     The next `helm upgrade` is killed, so its release stays `pending-install` (facts/platform-components#helm).
     """
-    world.parts[KILLED] = True
+    world.environment.helm_is_killed = True
 
 
 @scenario(passes=True)
@@ -60,7 +56,7 @@ def playbook_matches_nothing(world: Simulation, _app: str) -> None:
 
     The operator's playbooks are for a group that has none of the machines, and still succeed (facts/platform-components#ansible).
     """
-    world.parts[NO_MACHINES] = True
+    world.environment.playbooks_match_nothing = True
 
 
 @scenario(needs=("service",))
@@ -123,7 +119,7 @@ def target_node_not_ready(world: Simulation, _app: str) -> None:
     """
     node = world.store.list("target", "Node")[-1]
     name = node["metadata"]["name"]
-    environment_of(world).silent_nodes["target", name] = world.now
+    world.environment.silent_nodes["target", name] = world.now
     world.store.patch("target", "Node", "", name, {"metadata": {"annotations": {"scenario": "target-node-not-ready"}}}, INITIAL_WRITER)
 
 
@@ -139,7 +135,7 @@ def virtual_address_on_both_clusters(world: Simulation, _node: str) -> None:
     container = {"name": "kube-vip", "image": "ghcr.io/kube-vip/kube-vip:v0.8.9", "env": [{"name": "address", "value": _ADDRESS}]}
     spec = workload_spec({"app.kubernetes.io/name": "kube-vip"}, {"containers": [container]})
     world.store.create("source", "DaemonSet", {"metadata": {"name": "kube-vip", "namespace": "kube-system"}, "spec": spec}, INITIAL_WRITER)
-    talos = talos_of(world)
+    talos = world.talos
     claimed = {address for one in talos.running.values() if one.config for address in one.config.virtual_addresses}
     for address in sorted(claimed):
         talos.alternate(address, "source", world.hosts.get(address, "target"))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -28,7 +27,7 @@ def flux_resumes_itself(world: Simulation, app: str) -> None:
 
     The repository says `suspend: false` for each app, so Flux takes back a suspension by others at its next run.
     """
-    git, flux = environment_of(world).git, environment_of(world).facts["clusters"]["source"].get("flux")
+    git, flux = world.environment.git, world.environment.facts["clusters"]["source"].get("flux")
     for revision, folders in git.revisions.items() if flux else ():
         apps = [{**one, "spec": {**one["spec"], "suspend": False}} for one in folders[flux["path"]]]
         git.revisions[revision] = {**folders, flux["path"]: apps}
@@ -58,8 +57,8 @@ def source_not_frozen(world: Simulation, _app: str) -> None:
 
     A commit for the target would be applied to K3s, with pruning (facts/argo-cd#frozen-revision).
     """
-    revision = environment_of(world).facts["clusters"]["source"]["argocd"]["revision"]
-    environment_of(world).git.revisions["main"] = environment_of(world).git.revisions[revision]  # the branch has the same content for now
+    revision = world.environment.facts["clusters"]["source"]["argocd"]["revision"]
+    world.environment.git.revisions["main"] = world.environment.git.revisions[revision]  # the branch has the same content for now
     appset = world.store.get("source", "ApplicationSet", NAMESPACE, "apps")
     if appset is None:
         return
@@ -75,7 +74,7 @@ def target_follows_everything(world: Simulation, _app: str) -> None:
 
     The list of allowed apps is gone (facts/argo-cd#a-second-argo-cd-on-one-repository).
     """
-    revision = environment_of(world).facts["clusters"]["target"]["argocd"]["revision"]
+    revision = world.environment.facts["clusters"]["target"]["argocd"]["revision"]
     if world.store.get("target", "ApplicationSet", NAMESPACE, "apps") is None:
         return
     generators = [{"git": {"repoURL": REPOSITORY, "revision": revision, "directories": [{"path": "apps/*"}]}}]

@@ -7,8 +7,7 @@ import json
 from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make, workload_spec
-from portkey_migrate.lab.machines.k3s import EtcdMembers, k3s
-from portkey_migrate.lab.machines.machine import machines_of
+from portkey_migrate.lab.machines.k3s import EtcdMembers
 from portkey_migrate.lab.objects.store import Writer, timestamp
 from portkey_migrate.lab.scenarios.changes import k3s_disk, other_server
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -38,7 +37,7 @@ def data_on_node_disk(world: Simulation, node: str) -> None:
     volume = {**modes, "capacity": {"storage": "5Gi"}, "hostPath": {"path": path}, "nodeAffinity": affinity, "claimRef": claim}
     create("PersistentVolume", {**volume, "persistentVolumeReclaimPolicy": "Delete"})
     create("PersistentVolumeClaim", {**modes, "volumeName": _LOCAL_APP, "resources": {"requests": {"storage": "5Gi"}}}, _LOCAL_APP)
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     pod = {
         "containers": [{"name": "main", "image": image, "volumeMounts": [{"name": "data", "mountPath": "/data"}]}],
         "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": _LOCAL_APP}}],
@@ -58,7 +57,7 @@ def host_without_root(world: Simulation, _app: str) -> None:
 
     ssh logs in to the machines of K3s as a user who is not root, and the settings do not ask for sudo.
     """
-    for machine in machines_of(world).machines.values():
+    for machine in world.machines.machines.values():
         for disk in machine.disks.values():
             disk.content["uid"] = 1000
 
@@ -80,7 +79,7 @@ def member_not_back(world: Simulation, node: str) -> None:
 
     After the rollback of its machine, K3s does not start: it ends with an error each time.
     """
-    k3s(world).broken.add(node)
+    world.k3s.broken.add(node)
 
 
 @scenario(subject="node", after="drained")
@@ -109,7 +108,7 @@ def member_unhealthy(world: Simulation, node: str) -> None:
         if pod["spec"].get("nodeName") == name:
             world.store.delete("source", "Pod", pod["metadata"]["namespace"], pod["metadata"]["name"], INITIAL_WRITER)
     world.run_until(world.now + _PODS_MOVE_WITHIN)
-    k3s(world).stop(name)
+    world.k3s.stop(name)
 
 
 @scenario(subject="node", passes=True)
@@ -123,8 +122,8 @@ def removal_lands_late(world: Simulation, node: str) -> None:
 
 def stop_another(world: Simulation, node: str) -> None:
     name = other_server(world, node).name
-    k3s(world).stop(name, clean=False)
-    world.schedule(world.now + 90.0, k3s(world).start, name)
+    world.k3s.stop(name, clean=False)
+    world.schedule(world.now + 90.0, world.k3s.start, name)
 
 
 LOCK = "weave.works/kured-node-lock"
@@ -152,15 +151,15 @@ def node_reboots_itself(world: Simulation, node: str) -> None:
 
 def _reboot(world: Simulation, name: str) -> None:
     world.cause = "scenario node-reboots-itself"
-    machines_of(world).power_off(name, clean=True)
+    world.machines.power_off(name, clean=True)
     world.cause = ""
-    machines_of(world).power_on(name)
+    world.machines.power_on(name)
     world.schedule(world.now + 5.0, _release_lock, world, name)
 
 
 def _release_lock(world: Simulation, name: str) -> None:
     """Runs on the node itself, so only when that reports again."""
-    silent = ("source", name) in world.parts["environment"].silent_nodes
+    silent = ("source", name) in world.environment.silent_nodes
     if silent or "source" in world.silent_clusters:
         world.schedule(world.now + 5.0, _release_lock, world, name)
         return
@@ -174,7 +173,7 @@ def reboots_not_paused(world: Simulation, _app: str) -> None:
 
     Kured may reboot a K3s node at any time, because nobody holds its lock.
     """
-    containers = [{"name": "kured", "image": next(iter(world.parts["environment"].images))}]
+    containers = [{"name": "kured", "image": next(iter(world.environment.images))}]
     spec = workload_spec({"app.kubernetes.io/name": "kured"}, {"containers": containers})
     metadata = {"name": "kured-unlocked", "namespace": "kube-system"}
     world.store.create("source", "DaemonSet", {"kind": "DaemonSet", "metadata": metadata, "spec": spec}, INITIAL_WRITER)
@@ -186,7 +185,7 @@ def pod_without_controller(world: Simulation, _app: str) -> None:
 
     Somebody has started a Pod on each K3s node by hand. After a drain nobody would start it again.
     """
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     for node in world.store.list("source", "Node"):
         name = node["metadata"]["name"]
         spec = {"nodeName": name, "containers": [{"name": "debug", "image": image}]}
@@ -204,7 +203,7 @@ def pods_do_not_fit(world: Simulation, node: str) -> None:
 
     The other nodes are full: the Pods of a drained node would stay Pending.
     """
-    world.parts["environment"].images.setdefault(_IMAGE, "sha256:" + "0" * 64)
+    world.environment.images.setdefault(_IMAGE, "sha256:" + "0" * 64)
     make(world, "source", {"kind": "Namespace", "metadata": {"name": "batch"}})
     for other in world.store.list("source", "Node"):
         name = other["metadata"]["name"]

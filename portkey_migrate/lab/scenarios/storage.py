@@ -6,13 +6,10 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-from portkey_migrate.lab.commands.in_containers import CUT_OFF, REFUSES
 from portkey_migrate.lab.gitops.argocd_sync import OPTIONS
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make
 from portkey_migrate.lab.scenarios.changes import claims, commit_change, patch_all, volumes, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
-from portkey_migrate.lab.storage.ceph import ceph
-from portkey_migrate.lab.storage.folders import folders
 from portkey_migrate.lab.storage.volumes import image_of
 from portkey_migrate.lab.world import Simulation
 
@@ -72,7 +69,7 @@ def copy_too_slow(world: Simulation, _app: str) -> None:
 
     The disks are so slow that the last pass of a copy would take longer than the plan allows.
     """
-    folders(world).scan_seconds = 1800.0
+    world.folders.scan_seconds = 1800.0
 
 
 @scenario(needs=("image",))
@@ -94,7 +91,7 @@ def image_name_not_plain(world: Simulation, app: str) -> None:
 
     Over ssh, a shell on the Ceph host would run it.
     """
-    images = ceph(world).images
+    images = world.ceph.images
     for n, volume in enumerate(volumes(world, "source", app)):
         image = image_of(world, volume)
         if image is not None:
@@ -174,7 +171,7 @@ def database_not_answering(world: Simulation, _app: str) -> None:
 
     All connections of the app's database server are in use, so it refuses new ones (facts/databases#counting-rows).
     """
-    world.parts[REFUSES] = True
+    world.environment.databases_refuse_connections = True
 
 
 _SERVERS = ("postgres", "mariadb")
@@ -206,4 +203,4 @@ def dump_cut_off(world: Simulation, _app: str) -> None:
 
     The connection broke, or the disk was full (facts/databases#complete-dumps).
     """
-    world.parts[CUT_OFF] = True
+    world.environment.dumps_are_cut_off = True

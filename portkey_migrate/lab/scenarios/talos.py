@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 from portkey_migrate.lab.initial_objects import make
-from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
@@ -93,7 +92,7 @@ def machine_lost_after_installation(world: Simulation, _node: str) -> None:
 
     Talos is installed, but the machine does not start from its disk: nothing answers any more.
     """
-    talos_of(world).is_lost_after_installation = True
+    world.talos.is_lost_after_installation = True
 
 
 OTHER_CARD = {"metadata": {"id": "eth0"}, "spec": {"type": "ether", "kind": "", "hardwareAddr": "02:00:00:00:00:99"}}
@@ -131,7 +130,7 @@ def talos_bootstrapped_elsewhere(world: Simulation, node: str) -> None:
 
     Somebody ran `talosctl bootstrap` by hand (facts/talos#bootstrap-once). The task continues with this cluster, and creates no second one.
     """
-    talos = talos_of(world)
+    talos = world.talos
     machine = talos.running.get(node)
     if machine is not None and machine.config is not None:
         talos.bootstrap(machine)
@@ -152,7 +151,7 @@ def talos_learner_stuck(world: Simulation, _node: str) -> None:
 
     A control plane has joined etcd, but never catches up with the leader, so it stays a learner (facts/talos#joining).
     """
-    talos_of(world).stuck_learners = True
+    world.talos.stuck_learners = True
 
 
 @scenario(subject="node")
@@ -170,7 +169,7 @@ def talos_member_left(world: Simulation, node: str) -> None:
 
     Of two control planes, somebody let the other one leave etcd. The cluster now depends on this machine (facts/etcd#two-members).
     """
-    talos = talos_of(world)
+    talos = world.talos
     others = [one for one in talos.running.values() if one.machine != node and talos.member_of(one)]
     if others:
         talos.leave(others[-1])

@@ -6,7 +6,6 @@ from copy import deepcopy
 from typing import Any
 
 from portkey_migrate.lab.app_facts import is_relay
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.network.connections import ENTRANCE
@@ -36,7 +35,7 @@ def called_by_service_name(world: Simulation, app: str) -> None:
     The target has a Service of its own with the name of one that another app has on the source, so calls of that name cannot be led to the source.
     See facts/kubernetes#endpoints.
     """
-    others = (name for name in environment_of(world).facts["apps"] if name != app and world.store.get("target", "Namespace", "", name) is None)
+    others = (name for name in world.environment.facts["apps"] if name != app and world.store.get("target", "Namespace", "", name) is None)
     service = next((service for name in others for service in world.store.list("source", "Service", name)), None)
     if service is None:
         return
@@ -52,7 +51,7 @@ def route_not_taken(world: Simulation, app: str) -> None:
     The endpoints of the app's `pm-to` Services on the target stop changing, so the relays of the source reach nothing after the switchover.
     """
     names = [service["metadata"]["name"] for service in world.store.list("target", "Service", app)]
-    environment_of(world).stuck_services |= {("target", app, name) for name in names if name.startswith("pm-to-")}
+    world.environment.stuck_services |= {("target", app, name) for name in names if name.startswith("pm-to-")}
 
 
 @scenario(after="protected", then="rollback", needs=("host",), passes=True)
@@ -70,7 +69,7 @@ def route_not_given_back(world: Simulation, _app: str) -> None:
 
     During a rollback the source's ingress loads no new configuration, so it keeps sending users to the relay.
     """
-    environment_of(world).ingresses["source"].ignores_changes = True
+    world.environment.ingresses["source"].ignores_changes = True
 
 
 @scenario(needs=("host",))
@@ -97,7 +96,7 @@ def external_dns_deletes(world: Simulation, _app: str) -> None:
     def with_policy(container: dict[str, Any]) -> dict[str, Any]:
         return {"args": ["--policy=sync" if arg.startswith("--policy=") else arg for arg in container.get("args", ())]}
 
-    for cluster in ("source", "target") if _EXTERNAL_DNS in environment_of(world).facts["apps"] else ():
+    for cluster in ("source", "target") if _EXTERNAL_DNS in world.environment.facts["apps"] else ():
         commit_change(world, cluster, _EXTERNAL_DNS, with_containers(with_policy))
 
 
@@ -107,7 +106,7 @@ def entrance_lost(world: Simulation, _app: str) -> None:
 
     The entrance of Talos loses its Pods, and no new one becomes ready. Users are down until a rollback, which must not need it.
     """
-    environment_of(world).broken_apps["target", ENTRANCE] = "never-ready"
+    world.environment.broken_apps["target", ENTRANCE] = "never-ready"
     for pod in world.store.list("target", "Pod", ENTRANCE):
         world.store.delete("target", "Pod", ENTRANCE, pod["metadata"]["name"], INITIAL_WRITER, grace=0)
 
@@ -134,7 +133,7 @@ def host_not_answering(world: Simulation, app: str) -> None:
 
     The app has a second host, whose Service leads to a port on which nothing listens. Its users are served, but that host answers 502.
     """
-    environment = environment_of(world)
+    environment = world.environment
     for cluster in environment.facts["clusters"]:
         revision = environment.facts["clusters"][cluster]["argocd"]["revision"]
         folders = environment.git.revisions[revision]
@@ -217,7 +216,7 @@ def target_ingress_down(world: Simulation, _app: str) -> None:
 
     The target's ingress has no Pods: its address is announced, but nothing answers there.
     """
-    environment_of(world).ingresses["target"].is_down = True
+    world.environment.ingresses["target"].is_down = True
 
 
 @scenario(needs=("host",))

@@ -8,8 +8,6 @@ from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines.machine import Machine
 from portkey_migrate.lab.pve.endpoints import CLUSTER
-from portkey_migrate.lab.pve.hosts import usb_devices
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import Snapshot, Vm, boot_order, update
 from portkey_migrate.lab.scenarios.changes import disk_storage, k3s_disk, vm_of
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -37,7 +35,7 @@ def foreign_snapshot(world: Simulation, node: str) -> None:
 @scenario(subject="node")
 def iso_missing(world: Simulation, node: str) -> None:
     """The Talos ISO is not on the VM's host."""
-    pve(world).hosts[vm_of(world, node).node].storages["local"].isos.clear()
+    world.pve.hosts[vm_of(world, node).node].storages["local"].isos.clear()
 
 
 @scenario(subject="node", after="detached")
@@ -48,7 +46,7 @@ def k3s_disk_attached(world: Simulation, node: str) -> None:
     """
     vm, disk = vm_of(world, node), k3s_disk(world, node)
     disk.content["enabled"] = True
-    storages = pve(world).hosts[vm.node].storages
+    storages = world.pve.hosts[vm.node].storages
     update(vm, storages, {"scsi7": disk.volume}, (), "")
     update(vm, storages, {"boot": f"order={';'.join(['scsi7', *boot_order(vm.expected)])}"}, (), "")
 
@@ -62,7 +60,7 @@ def k3s_disk_deleted(world: Simulation, node: str) -> None:
     vm, volume = vm_of(world, node), k3s_disk(world, node).volume
     vm.snapshots.clear()
     key = next(key for key, value in vm.expected.items() if value == volume)
-    update(vm, pve(world).hosts[vm.node].storages, {}, (key,), "")
+    update(vm, world.pve.hosts[vm.node].storages, {}, (key,), "")
 
 
 @scenario()
@@ -73,9 +71,9 @@ def no_vm_snapshot(world: Simulation, _app: str) -> None:
 
 def _once_all_have_snapshots(world: Simulation, change: Callable[[Simulation, dict[int, str]], None]) -> None:
     """Calls `change` with our newest snapshot of each VM: now, or after the last one is made."""
-    if "pve" not in world.parts:
+    if not world.pve.vms:
         return
-    server, hook = pve(world), (_once_all_have_snapshots, (change,))
+    server, hook = world.pve, (_once_all_have_snapshots, (change,))
     server.after_snapshot = [other for other in server.after_snapshot if other != hook]
     newest = {vm.vmid: one.name for vm in server.vms.values() for one in vm.snapshots if one.name.startswith("pm-")}
     if len(newest) < len(server.vms):
@@ -86,7 +84,7 @@ def _once_all_have_snapshots(world: Simulation, change: Callable[[Simulation, di
 
 def _delete_first(world: Simulation, snapshots: dict[int, str]) -> None:
     first = min(snapshots)
-    pve(world).remove_snapshot(pve(world).vms[first], snapshots[first])
+    world.pve.remove_snapshot(world.pve.vms[first], snapshots[first])
 
 
 _SNAPSHOT_AGE = 25 * 3600
@@ -102,7 +100,7 @@ def vm_snapshot_too_old(world: Simulation, _app: str) -> None:
 
 
 def _age(world: Simulation, snapshots: dict[int, str]) -> None:
-    for vm in pve(world).vms.values():
+    for vm in world.pve.vms.values():
         vm.snapshots = [one._replace(snaptime=int(world.now) - _SNAPSHOT_AGE) if one.name == snapshots[vm.vmid] else one for one in vm.snapshots]
 
 
@@ -123,7 +121,7 @@ def stick_not_plugged(world: Simulation, _app: str) -> None:
 
     The operator says that the USB stick is plugged into the new host, but it is not (facts/proxmox#usb-devices).
     """
-    usb_devices(world).is_forgotten = True
+    world.usb.is_forgotten = True
 
 
 @scenario(after="quiesced", passes=True)
@@ -132,7 +130,7 @@ def stick_plugged(world: Simulation, _app: str) -> None:
 
     Somebody plugs the USB stick into the other host that its mapping knows. For labs in which a person answers the questions.
     """
-    devices = usb_devices(world)
+    devices = world.usb
     for name, device in devices.devices.items():
         devices.plug(name, next(host for host in device.mapped if host != device.host))
 
@@ -158,7 +156,7 @@ _ID, _HOST = 114, "rivendell"
 @scenario(subject="node")
 def vm_id_taken(world: Simulation, _node: str) -> None:
     """The id of the new VM belongs to another VM."""
-    pve(world).vms[_ID] = Vm(_ID, "windows", _HOST, Machine("windows", "bc:24:11:00:00:02", on=False), {"name": "windows", "memory": "4096"})
+    world.pve.vms[_ID] = Vm(_ID, "windows", _HOST, Machine("windows", "bc:24:11:00:00:02", on=False), {"name": "windows", "memory": "4096"})
 
 
 @scenario(subject="node", after="detached", passes=True)
@@ -168,7 +166,7 @@ def vm_mac_differs(world: Simulation, node: str) -> None:
     Somebody gave the VM a new network device. Its machine is recognized by the address that the VM has now.
     """
     vm = vm_of(world, node)
-    update(vm, pve(world).hosts[vm.node].storages, {"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1"}, (), "")
+    update(vm, world.pve.hosts[vm.node].storages, {"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1"}, (), "")
 
 
 @scenario(subject="node")
@@ -196,4 +194,4 @@ def vm_task_failed(world: Simulation, _node: str) -> None:
 
     Proxmox accepts the next start of a VM, and its task fails. The conversion is rolled back.
     """
-    pve(world).failures["qmstart"] = "start failed: QEMU exited with code 1"
+    world.pve.failures["qmstart"] = "start failed: QEMU exited with code 1"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make, secret_value, workload_spec
 from portkey_migrate.lab.scenarios.changes import commit_change, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
@@ -68,7 +67,7 @@ def namespace_not_empty(world: Simulation, app: str) -> None:
 @scenario()
 def namespace_taken(world: Simulation, app: str) -> None:
     """Another Deployment with the app's name runs on the target."""
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     spec = workload_spec({"app": "somebody"}, {"containers": [{"name": "main", "image": image}]}, replicas=1)
     make(world, "target", {"kind": "Namespace", "metadata": {"name": app}})
     make(world, "target", {"kind": "Deployment", "metadata": {"name": app, "namespace": app}, "spec": spec})
@@ -134,7 +133,7 @@ def source_not_serving(world: Simulation, app: str) -> None:
     def with_two_replicas(manifest: dict[str, Any]) -> dict[str, Any]:
         return {**manifest, "spec": {**manifest["spec"], "replicas": 2}} if manifest["kind"] == "Deployment" else manifest
 
-    environment_of(world).broken_apps["source", app] = "never-ready"
+    world.environment.broken_apps["source", app] = "never-ready"
     commit_change(world, "source", app, with_two_replicas)
 
 
@@ -144,7 +143,7 @@ def source_pod_broken(world: Simulation, app: str) -> None:
 
     After a rollback the app's Pod on the source is ready but answers 500, so no users may be routed there.
     """
-    environment_of(world).broken_apps["source", app] = 500
+    world.environment.broken_apps["source", app] = 500
 
 
 @scenario(after="prepared")
@@ -153,7 +152,7 @@ def target_app_broken(world: Simulation, app: str) -> None:
 
     Its Pod is ready nevertheless.
     """
-    environment_of(world).broken_apps["target", app] = 500
+    world.environment.broken_apps["target", app] = 500
 
 
 _LOG = """\
@@ -172,8 +171,8 @@ def target_never_ready(world: Simulation, app: str) -> None:
 
     The app's Pod on the target starts but never becomes ready, so the outage limit ends the move.
     """
-    environment_of(world).broken_apps["target", app] = "never-ready"
-    environment_of(world).logs["target", app] = _LOG
+    world.environment.broken_apps["target", app] = "never-ready"
+    world.environment.logs["target", app] = _LOG
 
 
 #: Clears the screen, writes to the clipboard (OSC 52), adds a line, reverses the rest of a line, and hides a character.

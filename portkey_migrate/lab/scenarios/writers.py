@@ -7,7 +7,6 @@ from typing import Any
 from portkey_migrate.lab.api.admission import BINDING
 from portkey_migrate.lab.controllers.controller import owner_reference
 from portkey_migrate.lab.controllers.jobs import CronJobs
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults import after_scaling
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
@@ -27,7 +26,7 @@ def claim_still_used(world: Simulation, app: str) -> None:
     claim = world.store.list("source", "PersistentVolumeClaim", app)[0]["metadata"]["name"]
     container = {
         "name": "editor",
-        "image": next(iter(environment_of(world).images)),
+        "image": next(iter(world.environment.images)),
         "volumeMounts": [{"name": "data", "mountPath": "/data", "readOnly": True}],
     }
     spec = {"containers": [container], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": claim, "readOnly": True}}]}
@@ -78,7 +77,7 @@ def nfs_folder_used_on_target(world: Simulation, app: str) -> None:
     folders = sorted({folder for pod in world.store.list("source", "Pod", app) for folder in written_folders(world, "source", pod)})
     if not folders:
         return
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     sources = [dict(zip(("server", "path"), folder.split(":", 1), strict=True)) for folder in folders]
     volumes = [{"name": f"files-{n}", "nfs": source} for n, source in enumerate(sources)]
     mounts = [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in volumes]
@@ -162,7 +161,7 @@ def target_pod_lingers(world: Simulation, app: str) -> None:
 
     Its process hangs in a write.
     """
-    environment_of(world).broken_apps["target", app] = "never-ends"
+    world.environment.broken_apps["target", app] = "never-ends"
 
 
 @scenario()
@@ -176,7 +175,7 @@ def volume_shared(world: Simulation, app: str) -> None:
         node = next((pod["spec"]["nodeName"] for pod in world.store.list("source", "Pod", app) if pod["spec"].get("nodeName")), "")
         spec = {
             "nodeSelector": {"kubernetes.io/hostname": node},
-            "containers": [{"name": "shell", "image": next(iter(world.parts["environment"].images))}],
+            "containers": [{"name": "shell", "image": next(iter(world.environment.images))}],
             "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": name}}],
         }
         pod = {"kind": "Pod", "metadata": {"name": f"look-into-{name}", "namespace": app, "labels": {"run": "shell"}}, "spec": spec}

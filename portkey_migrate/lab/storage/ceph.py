@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.lab.storage.records import Records, union
 
@@ -103,9 +103,7 @@ class Ceph:
 
     def content(self, world: Simulation, image: Image) -> Records:
         """All records that the image contains now."""
-        from portkey_migrate.lab.environment import environment_of
-
-        return union(image.base, environment_of(world).users.records_in(image.name, image.since, world.now))
+        return union(image.base, world.environment.users.records_in(image.name, image.since, world.now))
 
     def restart_records(self, world: Simulation) -> None:
         """Moves the writes so far into each image's `base`, and starts new counts."""
@@ -124,14 +122,14 @@ class Ceph:
         self.last_client_number += 1
         address = f"{node_ip}:0/{draw.randrange(10**9, 4 * 10**9)}"
         client = image.clients[at] = Client(at, address, self.last_client_number, draw.randrange(10**14, 2 * 10**14), world.now if writes else -1.0)
-        self._update_users(world)
+        world.environment.users.update(world)
         return client
 
     def unmap_image(self, world: Simulation, at: NodeKey, image: Image) -> None:
         client = image.clients.pop(at, None)
         if client is not None:
             self._end_writes(world, image, client)
-        self._update_users(world)
+        world.environment.users.update(world)
 
     def freeze_client(self, world: Simulation, at: NodeKey) -> None:
         """A node froze, with all its clients."""
@@ -140,7 +138,7 @@ class Ceph:
             if client is not None and client.frozen is None:
                 self._end_writes(world, image, client)
                 client.frozen = world.now
-        self._update_users(world)
+        world.environment.users.update(world)
 
     def thaw_client(self, world: Simulation, at: NodeKey) -> None:
         """The node's clients register again and continue to write, unless they are on the blocklist.
@@ -154,7 +152,7 @@ class Ceph:
             client.frozen = None
             if client.writes:
                 client.opened = world.now
-        self._update_users(world)
+        world.environment.users.update(world)
 
     def end_client(self, world: Simulation, at: NodeKey) -> None:
         """A node was switched off, with all its clients."""
@@ -164,7 +162,7 @@ class Ceph:
                 self._end_writes(world, image, client)
                 client.frozen = world.now if client.frozen is None else client.frozen
                 image.ended.append(client)
-        self._update_users(world)
+        world.environment.users.update(world)
 
     def watchers(self, world: Simulation, image: Image) -> list[Client]:
         """As `rbd status` lists them."""
@@ -200,7 +198,7 @@ class Ceph:
                 if client.address == address:
                     self._end_writes(world, image, client)
                     client.blocked = True
-        self._update_users(world)
+        world.environment.users.update(world)
 
     # ---- private ----
 
@@ -210,15 +208,6 @@ class Ceph:
         if client.opened >= 0:
             image.write_periods.append(WritePeriod(client.opened, world.now, client.at))
             client.opened = -1.0
-
-    @staticmethod
-    def _update_users(world: Simulation) -> None:
-        if "environment" in world.parts:
-            world.parts["environment"].users.update(world)
-
-
-def ceph(world: Simulation) -> Ceph:
-    return cast("Ceph", world.parts["ceph"])
 
 
 def write_periods(image: Image) -> list[WritePeriod]:

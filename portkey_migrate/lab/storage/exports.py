@@ -7,9 +7,8 @@ from __future__ import annotations
 
 import hashlib
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from portkey_migrate.lab.machines.machine import machines_of
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.storage.records import Records
 
@@ -91,8 +90,4 @@ def find(repository: Repository, name: str, host: str = "") -> Snapshot:
 
 def _is_lost(world: Simulation, address: str) -> bool:
     """Whether the machine that held it has another system now."""
-    return any(f"//{one.address}:" in address and one.running != "k3s" for one in machines_of(world).machines.values() if one.address)
-
-
-def exports(world: Simulation) -> Exports:
-    return cast("Exports", world.parts.setdefault("exports", Exports()))
+    return any(f"//{one.address}:" in address and one.running != "k3s" for one in world.machines.machines.values() if one.address)

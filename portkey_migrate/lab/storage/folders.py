@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.storage.ceph import INITIAL_RECORDS, NodeKey, WritePeriod
 from portkey_migrate.lab.storage.records import Records, union
@@ -45,10 +45,9 @@ class Nfs:
         self.folders: dict[str, Folder] = {}
 
     def content(self, world: Simulation, name: str) -> Records:
-        from portkey_migrate.lab.environment import environment_of
 
         folder = self.folders[name]
-        return union(folder.base, environment_of(world).users.records_in(name, folder.since, world.now))
+        return union(folder.base, world.environment.users.records_in(name, folder.since, world.now))
 
     def restart_records(self, world: Simulation) -> None:
         """Moves the writes so far into each folder's `base`, and starts new counts."""
@@ -95,10 +94,6 @@ class Nfs:
             folder.ended.append(WritePeriod(start, world.now, at))
 
 
-def nfs(world: Simulation) -> Nfs:
-    return cast("Nfs", world.parts["nfs"])
-
-
 # ---- disks of nodes ----
 # Volumes that are folders on the disk of one node: `local` and `hostPath`.
 # Their content and writers are kept together with those of the folders on the NFS server. This part adds what is different: such a folder
@@ -120,13 +115,13 @@ class Folders:
 
     def create(self, world: Simulation, name: str, item: str) -> None:
         self.items[name] = item
-        nfs(world).folders.setdefault(name, Folder(name, (), world.now))  # a Pod can have used it without a volume
+        world.nfs.folders.setdefault(name, Folder(name, (), world.now))  # a Pod can have used it without a volume
 
     def remove(self, world: Simulation, name: str) -> None:
         """Deletes a folder with its content, also while a process uses it."""
         item = self.items.pop(name, None)
         if item is not None:
-            folder = nfs(world).folders.pop(name)
+            folder = world.nfs.folders.pop(name)
             ended = [WritePeriod(one.start, min(one.end, world.now), one.at) for one in folder.write_periods]
             self.deleted.setdefault(item, []).extend(ended)
 
@@ -138,10 +133,6 @@ class Folders:
                 return False
             self.create(world, name, f"{claim.get('namespace', '')}/{claim.get('name', '')}")
         return True
-
-
-def folders(world: Simulation) -> Folders:
-    return cast("Folders", world.parts["folders"])
 
 
 def place(volume: Object | None) -> str:

@@ -16,7 +16,7 @@ from typing import Any
 
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError, parse
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.storage.ceph import Image, Snapshot, ceph
+from portkey_migrate.lab.storage.ceph import Image, Snapshot
 from portkey_migrate.lab.storage.records import count, minus
 from portkey_migrate.lab.world import Simulation
 
@@ -48,7 +48,7 @@ def changes(world: Simulation, argv: Sequence[str]) -> bool:
         return False
     if argv[0] == "rbd":
         return " ".join(words[:2]) in ("snap create", "snap rm", "snap remove", "snap rollback")
-    listed = any(word in ceph(world).blocklist for word in words[3:4])
+    listed = any(word in world.ceph.blocklist for word in words[3:4])
     return words[:3] == ["osd", "blocklist", "add"] or (words[:3] == ["osd", "blocklist", "rm"] and listed)
 
 
@@ -78,7 +78,7 @@ def _find_image(world: Simulation, spec: str, options: Arguments) -> tuple[Image
     """POOL/IMAGE[@SNAP] → the image and the snapshot's name."""
     path, _, snap = spec.partition("@")
     pool, slash, name = path.rpartition("/")
-    return ceph(world).images.get((pool if slash else options.get("pool", "rbd"), name)), snap
+    return world.ceph.images.get((pool if slash else options.get("pool", "rbd"), name)), snap
 
 
 def _missing(world: Simulation, name: str, stdout: str) -> Result:
@@ -96,7 +96,7 @@ def _output(world: Simulation, options: Arguments, data: Any, text: str) -> Resu
 
 
 def _status(world: Simulation, image: Image, snap: str, options: Arguments) -> Result:
-    watchers = [{"address": one.address, "client": one.number, "cookie": one.cookie} for one in ceph(world).watchers(world, image)]
+    watchers = [{"address": one.address, "client": one.number, "cookie": one.cookie} for one in world.ceph.watchers(world, image)]
     lines = [f"\twatcher={one['address']} client.{one['client']} cookie={one['cookie']}" for one in watchers]
     return _output(world, options, {"watchers": watchers}, "Watchers:\n" + "\n".join(lines) + "\n" if lines else "Watchers: none\n")
 
@@ -144,7 +144,7 @@ def _snap_create(world: Simulation, image: Image, snap: str, options: Arguments)
     if _snapshot(image, snap) is not None:
         _record_write(world, "create", "Snapshot", f"{image.name}@{snap}", changed=False, status=EEXIST)
         return _result(world, EEXIST, "", "Creating snap: 10% complete...failed.\nrbd: failed to create snapshot: (17) File exists\n")
-    ceph(world).snapshot(world, image, snap)
+    world.ceph.snapshot(world, image, snap)
     _record_write(world, "create", "Snapshot", f"{image.name}@{snap}", changed=True, status=0)
     return _result(world, 0, "", "Creating snap: 100% complete...done.\n")
 
@@ -163,7 +163,7 @@ def _rollback(world: Simulation, image: Image, snap: str, options: Arguments) ->
     snapshot = _snapshot(image, snap)
     if snapshot is None:
         return None
-    ceph(world).roll_back(world, image, snapshot)
+    world.ceph.roll_back(world, image, snapshot)
     _record_write(world, "rollback", "Image", f"{image.name}@{snap}", changed=True, status=0)
     return _result(world, 0)
 
@@ -174,7 +174,7 @@ def _diff(world: Simulation, image: Image, snap: str, options: Arguments) -> Res
     snapshot = _snapshot(image, since)
     if since and snapshot is None:
         return None
-    written = count(minus(ceph(world).content(world, image), snapshot.content if snapshot is not None else ()))
+    written = count(minus(world.ceph.content(world, image), snapshot.content if snapshot is not None else ()))
     extents = [{"offset": 4096 * n, "length": 4096, "exists": "true"} for n in range(min(written, image.size // 4096))]
     return _output(world, options, extents, "".join(f"{one['offset']}  {one['length']}  data\n" for one in extents))
 
@@ -208,7 +208,7 @@ def ceph_command(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
 
 
 def _blocklist(world: Simulation, verb: str, rest: list[str], options: Arguments) -> Result:  # noqa: PLR0911 (one answer each)
-    cluster = ceph(world)
+    cluster = world.ceph
     if verb == "ls":
         entries = [
             {"addr": address, "until": datetime.fromtimestamp(until, UTC).isoformat()}

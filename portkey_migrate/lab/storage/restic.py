@@ -13,7 +13,7 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from portkey_migrate.lab.storage.ceph import INITIAL_RECORDS
 from portkey_migrate.lab.storage.records import Records
@@ -71,7 +71,3 @@ class VolsyncData:
         for ago in range(days, 0, -1):
             one = repository.save(world, INITIAL_RECORDS, "source")
             repository.backups[-1] = one._replace(t=world.now - ago * 86400.0)
-
-
-def volsync(world: Simulation) -> VolsyncData:
-    return cast("VolsyncData", world.parts["volsync"])

@@ -10,10 +10,9 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.controllers.controller import Object, items_at
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.programs.program import words_of
-from portkey_migrate.lab.storage.ceph import Image, NodeKey, WritePeriod, ceph
-from portkey_migrate.lab.storage.folders import folders, nfs, place
+from portkey_migrate.lab.storage.ceph import Image, NodeKey, WritePeriod
+from portkey_migrate.lab.storage.folders import place
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.storage.records import Records
@@ -38,7 +37,7 @@ def is_bound(claim: Object | None) -> bool:
 def image_of(world: Simulation, volume: Object | None) -> Image | None:
     """The RBD image behind a PersistentVolume."""
     attributes = ((volume or {}).get("spec", {}).get("csi") or {}).get("volumeAttributes") or {}
-    return ceph(world).images.get((attributes.get("pool", ""), attributes.get("imageName", "")))
+    return world.ceph.images.get((attributes.get("pool", ""), attributes.get("imageName", "")))
 
 
 def volume_of(world: Simulation, cluster: str, namespace: str, claim: str) -> Object | None:
@@ -76,7 +75,7 @@ def written_folders(world: Simulation, cluster: str, pod: Object) -> Iterator[st
 def uses_its_volumes(world: Simulation, pod: Object) -> bool:
     """Whether the volumes are mounted where the programs of the Pod keep their files. Otherwise these are in a container, and end with it."""
     paths = [mount["mountPath"] for container in pod["spec"]["containers"] for mount in container.get("volumeMounts", ())]
-    return all(one["mount"] in paths for one in app_facts.volumes(app_facts.part_of(environment_of(world).facts, pod)) if "mount" in one)
+    return all(one["mount"] in paths for one in app_facts.volumes(app_facts.part_of(world.environment.facts, pod)) if "mount" in one)
 
 
 def written_data(world: Simulation, cluster: str, pod: Object) -> tuple[str, ...]:
@@ -89,7 +88,7 @@ def written_data(world: Simulation, cluster: str, pod: Object) -> tuple[str, ...
     client, out = (cluster, pod["spec"].get("nodeName", "")), []
     for claim in claims(pod):
         image = image_of(world, volume_of(world, cluster, pod["metadata"]["namespace"], claim))
-        if image is not None and not ceph(world).writable(client, image):
+        if image is not None and not world.ceph.writable(client, image):
             return ()
         if image is not None:
             out.append(image.name)
@@ -118,49 +117,49 @@ def mounted_at(world: Simulation, cluster: str, pod: Object, path: str) -> str:
 
 def content(world: Simulation, name: str) -> Records:
     image = _image(world, name)
-    return ceph(world).content(world, image) if image is not None else nfs(world).content(world, name)
+    return world.ceph.content(world, image) if image is not None else world.nfs.content(world, name)
 
 
 def begin_copy(world: Simulation, name: str, at: NodeKey) -> float:
     """A copy begins to write into a volume. Returns how much has arrived before."""
-    folders(world).copy_periods.setdefault(name, []).append(WritePeriod(world.now, float("inf"), at))
-    return folders(world).unfinished.setdefault(name, 0.0)
+    world.folders.copy_periods.setdefault(name, []).append(WritePeriod(world.now, float("inf"), at))
+    return world.folders.unfinished.setdefault(name, 0.0)
 
 
 def end_copy(world: Simulation, name: str, passed: float, *, content: Records | None = None, is_whole: bool = False) -> None:
     """The copy writes no more. `passed`: the part of the rest that has arrived. `content`: what the volume contains now, after a complete pass."""
-    periods = folders(world).copy_periods[name]
+    periods = world.folders.copy_periods[name]
     periods[-1] = periods[-1]._replace(end=world.now)
-    arrived = folders(world).unfinished[name]
-    folders(world).unfinished[name] = arrived + (1.0 - arrived) * passed
+    arrived = world.folders.unfinished[name]
+    world.folders.unfinished[name] = arrived + (1.0 - arrived) * passed
     if content is not None:
-        target = _image(world, name) or nfs(world).folders[name]
+        target = _image(world, name) or world.nfs.folders[name]
         target.base, target.since = content, world.now
     if is_whole:
-        del folders(world).unfinished[name]
-        folders(world).before_copy.pop(name, None)
-        folders(world).compared.discard(name)
+        del world.folders.unfinished[name]
+        world.folders.before_copy.pop(name, None)
+        world.folders.compared.discard(name)
 
 
 def keep(world: Simulation, name: str) -> None:
     """A copy keeps what it replaces, from its first pass on."""
-    folders(world).before_copy.setdefault(name, content(world, name))
+    world.folders.before_copy.setdefault(name, content(world, name))
 
 
 def discard(world: Simulation, name: str) -> None:
     """A copy gives up what it has kept."""
-    folders(world).before_copy.pop(name, None)
+    world.folders.before_copy.pop(name, None)
 
 
 def restore(world: Simulation, name: str) -> bool:
     """An unfinished copy is undone. False: it has kept nothing, so it stays."""
-    if name in folders(world).before_copy:
-        target = _image(world, name) or nfs(world).folders[name]
-        target.base, target.since = folders(world).before_copy.pop(name), world.now
-        del folders(world).unfinished[name]
-        folders(world).compared.discard(name)
-    return name not in folders(world).unfinished
+    if name in world.folders.before_copy:
+        target = _image(world, name) or world.nfs.folders[name]
+        target.base, target.since = world.folders.before_copy.pop(name), world.now
+        del world.folders.unfinished[name]
+        world.folders.compared.discard(name)
+    return name not in world.folders.unfinished
 
 
 def _image(world: Simulation, name: str) -> Image | None:
-    return next((one for one in ceph(world).images.values() if one.name == name), None)
+    return next((one for one in world.ceph.images.values() if one.name == name), None)

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from typing import Any, cast
+from typing import Any
 
 from portkey_migrate.lab.api.admission import next_pod, start_refusal
 from portkey_migrate.lab.app_facts import APP, Facts, is_relay
 from portkey_migrate.lab.controllers.controller import is_active
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import OTHER_USERS
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.ceph import WritePeriod
@@ -35,7 +34,7 @@ def api_outages(world: Simulation) -> list[dict[str, Any]]:
             "cause": one.cause,
             "planned": one.planned,
         }
-        for one in world.parts["control_planes"].outages
+        for one in world.control_planes.outages
         if one.start >= world.started
     ]
 
@@ -47,7 +46,7 @@ def control_plane_reasons(world: Simulation) -> list[str]:
         for one in api_outages(world)
         if one["cause"].startswith("migrate") and not one["planned"] and one["seconds"] > _ELECTION
     ]
-    return found + [f"{machine} founded a second K3s cluster" for machine in world.parts["k3s"].second_clusters]
+    return found + [f"{machine} founded a second K3s cluster" for machine in world.k3s.second_clusters]
 
 
 # ---- neighbours ----
@@ -143,7 +142,7 @@ class SingleApps:
         labels = self.labels[folder].items()
         for pod in world.store.list(cluster, "Pod", folder):
             is_helper = "volsync.backube/owner" in pod["metadata"].get("labels", {}) or is_relay(pod)
-            runs = pod["status"].get("phase") == "Running" and environment_of(world).runs_containers(cluster, pod["spec"].get("nodeName", ""))
+            runs = pod["status"].get("phase") == "Running" and world.environment.runs_containers(cluster, pod["spec"].get("nodeName", ""))
             if runs and not is_helper and labels <= pod["metadata"].get("labels", {}).items():
                 return True
         cronjobs = [one for one in world.store.list(cluster, "CronJob", folder) if is_active(one) and not one["spec"].get("suspend")]
@@ -173,7 +172,3 @@ class SingleApps:
     def periods(self, folder: str) -> list[WritePeriod]:
         lasting = [WritePeriod(since, math.inf, (cluster, "")) for (name, cluster), since in self.since.items() if name == folder]
         return [*self.ended.get(folder, ()), *lasting]
-
-
-def single_apps(world: Simulation) -> SingleApps:
-    return cast("SingleApps", world.parts["single-apps"])

@@ -8,14 +8,10 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from portkey_migrate.lab import app_facts
-from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.machine import machines_of
-from portkey_migrate.lab.machines.talos import talos_of
-from portkey_migrate.lab.storage.ceph import Image, WritePeriod, ceph, write_periods
-from portkey_migrate.lab.storage.exports import exports
-from portkey_migrate.lab.storage.folders import folders, nfs, place
+from portkey_migrate.lab.storage.ceph import Image, WritePeriod, write_periods
+from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.storage.records import Records, count, minus, union
-from portkey_migrate.lab.storage.restic import Repository, volsync
+from portkey_migrate.lab.storage.restic import Repository
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.chart import is_part_of
 
@@ -37,7 +33,7 @@ def lost(world: Simulation, app: str, since: float, side: str = "") -> Records:
 
     `side`: only the writes that this cluster has acknowledged.
     """
-    users, out = environment_of(world).users, []
+    users, out = world.environment.users, []
     for client in users.clients_of(app):
         if client.writes:
             written = users.records_of(client.name, since, world.now, side)
@@ -47,21 +43,21 @@ def lost(world: Simulation, app: str, since: float, side: str = "") -> Records:
 
 def _in_use(world: Simulation, client: str) -> tuple[str, ...]:
     """What stored the last writes of a client."""
-    return next((one.data for one in reversed(environment_of(world).users.series[client]) if one.data), ())
+    return next((one.data for one in reversed(world.environment.users.series[client]) if one.data), ())
 
 
 def unfinished_copies(world: Simulation, app: str) -> int:
     """The volumes in use that hold a copy whose files have not all arrived, or were not compared."""
-    in_use = {data for client in environment_of(world).users.clients_of(app) for data in _in_use(world, client.name)}
-    return len(in_use & folders(world).unfinished.keys())
+    in_use = {data for client in world.environment.users.clients_of(app) for data in _in_use(world, client.name)}
+    return len(in_use & world.folders.unfinished.keys())
 
 
 def _content(world: Simulation, data: str) -> Records:
     """The records in an image or an NFS folder; none if it has been deleted, or if they were in a container."""
-    if data in nfs(world).folders:
-        return nfs(world).content(world, data)
-    image = next((one for one in ceph(world).images.values() if one.name == data), None)
-    return ceph(world).content(world, image) if image is not None else ()
+    if data in world.nfs.folders:
+        return world.nfs.content(world, data)
+    image = next((one for one in world.ceph.images.values() if one.name == data), None)
+    return world.ceph.content(world, image) if image is not None else ()
 
 
 def lost_writes(world: Simulation, app: str, since: float, side: str = "") -> int:
@@ -70,10 +66,10 @@ def lost_writes(world: Simulation, app: str, since: float, side: str = "") -> in
 
 def two_writer_seconds(world: Simulation, app: str, since: float) -> TwoWriterSeconds:
     """Over all images of all claims in the app's namespaces and all its NFS folders, since the first write of `migrate`."""
-    start, folders = max(since, _first_write_time(world)), app_facts.folders(environment_of(world).facts, app)
+    start, folders = max(since, _first_write_time(world)), app_facts.folders(world.environment.facts, app)
     items: dict[str, list[Image]] = {}
-    for image in [*ceph(world).images.values(), *ceph(world).deleted]:
-        if any(app_facts.has_claim(environment_of(world).facts, folder, image.item) for folder in folders):
+    for image in [*world.ceph.images.values(), *world.ceph.deleted]:
+        if any(app_facts.has_claim(world.environment.facts, folder, image.item) for folder in folders):
             items.setdefault(image.item, []).append(image)
     same = split = 0.0
     for images in items.values():
@@ -83,15 +79,15 @@ def two_writer_seconds(world: Simulation, app: str, since: float) -> TwoWriterSe
                 same += _overlap(one, other, start, world.now)
             else:
                 split += _overlap(one, other, start, world.now)
-    same += sum(seconds_on_both_clusters(nfs(world).folders[name].write_periods, start, world.now) for name in _nfs_folders(world, app))
+    same += sum(seconds_on_both_clusters(world.nfs.folders[name].write_periods, start, world.now) for name in _nfs_folders(world, app))
     in_folders = [two_writer_seconds_in_folders(world, folder, start) for folder in folders]
     return TwoWriterSeconds(same + sum(one[0] for one in in_folders), split + sum(one[1] for one in in_folders))
 
 
 def _nfs_folders(world: Simulation, app: str) -> set[str]:
     """The NFS folders to which the app's users have written. Pods of one cluster can write to them together."""
-    users = environment_of(world).users
-    return {data for client in users.clients_of(app) for one in users.series[client.name] for data in one.data if data in nfs(world).folders}
+    users = world.environment.users
+    return {data for client in users.clients_of(app) for one in users.series[client.name] for data in one.data if data in world.nfs.folders}
 
 
 def seconds_on_both_clusters(periods: Iterable[WritePeriod], since: float, until: float) -> float:
@@ -120,20 +116,20 @@ def _first_write_time(world: Simulation) -> float:
 
 def two_writer_seconds_in_folders(world: Simulation, app: str, start: float) -> tuple[float, float]:
     """Seconds since `start` with two writers in one folder, and in two folders of one claim."""
-    part, facts = folders(world), environment_of(world).facts
+    part, facts = world.folders, world.environment.facts
     same = split = 0.0
     for item in sorted({*part.items.values(), *part.deleted}):
         if not app_facts.has_claim(facts, app, item):
             continue
         names = [name for name, other in part.items.items() if other == item]
-        periods = [nfs(world).folders[name].write_periods for name in names] + [part.deleted.get(item, [])]
+        periods = [world.nfs.folders[name].write_periods for name in names] + [part.deleted.get(item, [])]
         for own in () if facts["apps"].get(app, {}).get("several-writers") else periods:
             same += sum(_overlap(one, other, start, world.now) for one, other in combinations(own, 2))
         for own, others in combinations(periods, 2):
             split += sum(_overlap(one, other, start, world.now) for one in own for other in others)
         for name in names:
             copies = part.copy_periods.get(name, ())
-            same += sum(_overlap(one, copy, start, world.now) for one in nfs(world).folders[name].write_periods for copy in copies)
+            same += sum(_overlap(one, copy, start, world.now) for one in world.nfs.folders[name].write_periods for copy in copies)
     return same, split
 
 
@@ -158,7 +154,7 @@ def repository(world: Simulation, side: str, app: str) -> Repository | None:
         return None
     secret = world.store.get(side, "Secret", app, source["spec"].get("restic", {}).get("repository", "")) or {}
     path = base64.b64decode(secret.get("data", {}).get("RESTIC_REPOSITORY", "")).decode()
-    return volsync(world).repository(path) if path else None
+    return world.volsync.repository(path) if path else None
 
 
 def writes_missing_in_source_backups(world: Simulation, app: str, since: float) -> Records:
@@ -172,7 +168,7 @@ def writes_missing_in_source_backups(world: Simulation, app: str, since: float) 
 
 def writes_missing_in_target_backups(world: Simulation, app: str, since: float) -> Records:
     """Acknowledged by the source, but in no backup of the target. Empty if the source has no backups."""
-    users = environment_of(world).users
+    users = world.environment.users
     if _source(world, "source", app) is None or not users.clients_of(app):
         return ()
     # When the source last stopped serving the app.
@@ -193,7 +189,7 @@ def _source(world: Simulation, side: str, app: str) -> dict[str, Any] | None:
 
 
 def _missing_writes(world: Simulation, app: str, since: float, until: float, restic_repository: Repository | None, side: str) -> Records:
-    missing = environment_of(world).users.acknowledged_records(app, since, until)
+    missing = world.environment.users.acknowledged_records(app, since, until)
     for backup in restic_repository.backups if restic_repository is not None else ():
         missing = minus(missing, backup.content) if backup.cluster == side else missing
     return missing
@@ -218,11 +214,11 @@ def _tag(source: dict[str, Any] | None) -> str:
 
 def lost_data(world: Simulation, left_behind: Mapping[str, Collection[str]]) -> Iterator[str]:
     """`left_behind`: what the plan gives up, as in `leave-behind`."""
-    machines = machines_of(world).machines.values() if "machines" in world.parts else ()
+    machines = world.machines.machines.values()
     converted = {key: machine.name for machine in machines if machine.running == "talos" for key in (machine.name, machine.address) if key}
     if not converted:
         return
-    exported = {snapshot.host for repository in exports(world).repositories.values() for snapshot in repository.snapshots}
+    exported = {snapshot.host for repository in world.exports.repositories.values() for snapshot in repository.snapshots}
     for volume in world.store.list("source", "PersistentVolume"):
         machine, claim = converted.get(_holder(volume)), volume["spec"].get("claimRef") or {}
         namespace, name = claim.get("namespace", ""), claim.get("name", "")
@@ -239,18 +235,16 @@ def lost_data(world: Simulation, left_behind: Mapping[str, Collection[str]]) -> 
 
 def destroyed_volumes(world: Simulation) -> Iterator[str]:
     """Local volumes of Talos whose disk is gone, although its VM still exists. A VM is deleted only if the operator has agreed to that."""
-    pve: Any = world.parts.get("pve")
-    for vm in pve.vms.values() if pve is not None else ():
+    for vm in world.pve.vms.values():
         present = {value.partition(",")[0] for value in vm.config.values()}
-        for name, stopped in talos_of(world).stopped_disks.items() if "talos" in world.parts else ():
+        for name, stopped in world.talos.stopped_disks.items():
             if stopped.volumes and f":vm-{vm.vmid}-" in name and name not in present:
                 yield f"{name} was destroyed with the volumes {', '.join(stopped.volumes)} on it"
 
 
 def disks_worth_keeping(world: Simulation) -> set[str]:
     """The Talos disks that a rollback may leave behind: they have volumes, or their cluster could not tell."""
-    stopped_disks = talos_of(world).stopped_disks if "talos" in world.parts else {}
-    return {name for name, stopped in stopped_disks.items() if stopped.volumes or not stopped.is_known}
+    return {name for name, stopped in world.talos.stopped_disks.items() if stopped.volumes or not stopped.is_known}
 
 
 def _holder(volume: Mapping[str, Any]) -> str:

@@ -100,33 +100,28 @@ def fingerprint(world: Simulation) -> str:
 
 def _ceph(world: Simulation) -> Normal:
     """Ceph images with the names of their snapshots, the nodes that have them open, and the blocklist; without their data."""
-    ceph: Any = world.parts.get("ceph")
-    if ceph is None:
-        return {}
     out: Normal = {}
-    for image in sorted(ceph.images.values(), key=lambda one: (one.created, one.name)):
+    for image in sorted(world.ceph.images.values(), key=lambda one: (one.created, one.name)):
         snapshots = {f"snapshots[{_KEY.sub('K', one.name)}]": "there" for one in image.snapshots}
-        watchers = {f"watchers[{one.at[0]}]": "there" for one in ceph.watchers(world, image)}
+        watchers = {f"watchers[{one.at[0]}]": "there" for one in world.ceph.watchers(world, image)}
         name = f"ceph/Image/{image.pool}/{image.item or image.name}"
         out[name if name not in out else f"{name}/{image.name}"] = {"name": image.name, "size": image.size, **snapshots, **watchers}
-    nodes = {client.address: "/".join(client.at) for image in ceph.images.values() for client in image.clients.values()}
-    for address in ceph.blocked_addresses(world.now):
+    nodes = {client.address: "/".join(client.at) for image in world.ceph.images.values() for client in image.clients.values()}
+    for address in world.ceph.blocked_addresses(world.now):
         out[f"ceph/Blocklist/{nodes.get(address, address.partition(':')[0])}"] = {"entry": "there"}
     return out
 
 
 def _folders(world: Simulation) -> Normal:
     """The folders of volumes on the disks of nodes, by node and claim; without their data."""
-    found: Any = world.parts.get("folders")
-    names = sorted(f"folder/{name.partition(':')[0]}/{item}" for name, item in found.items.items()) if found is not None else ()
+    names = sorted(f"folder/{name.partition(':')[0]}/{item}" for name, item in world.folders.items.items())
     return {name: {"folder": "there"} for name in names}
 
 
 def _proxmox(world: Simulation) -> Normal:
-    pve: Any = world.parts.get("pve")
     out: Normal = {}
     kept = disks_worth_keeping(world)  # only an unused disk is named without options
-    for vm in pve.vms.values() if pve is not None else ():
+    for vm in world.pve.vms.values():
         snapshots = {f"snapshots[{_KEY.sub('K', one.name)}].parent": _KEY.sub("K", one.parent) for one in vm.snapshots}
         config = {f"config.{key}": value for key, value in vm.expected.items() if value not in kept}
         out[f"proxmox/VM/{vm.vmid}"] = {"status": vm.status, "lock": vm.lock, "parent": _KEY.sub("K", vm.parent), **config, **snapshots}

@@ -7,20 +7,15 @@ from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.admission import next_pod, start_refusal
-from portkey_migrate.lab.commands.in_containers import LAST_DUMPS
 from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.controllers.secrets import changed_passwords
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import kustomization_of
-from portkey_migrate.lab.machines.etcd import control_planes
-from portkey_migrate.lab.network.connections import CIRCLES, ENTRANCE
-from portkey_migrate.lab.network.public_dns import zone
+from portkey_migrate.lab.network.connections import ENTRANCE
 from portkey_migrate.lab.network.users import HostUsers
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.verdict import cluster_audit, data_audit
-from portkey_migrate.lab.verdict.cluster_audit import single_apps
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.chart import is_part_of
 
@@ -53,7 +48,7 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         if name in expected and app["state"] != expected[name]:
             reasons.append(f"{name} is {app['state']}, expected {expected[name]}")
         waits = app["state"] == "transferred" and app.get("strategy") == _AT_ONCE  # for Talos, and no cluster serves it
-        for folder in app_facts.folders(environment_of(world).facts, name):
+        for folder in app_facts.folders(world.environment.facts, name):
             _judge_clusters(world, folder, "" if waits else app["state"], reasons)
             _judge_backups(world, folder, app["state"], since, reasons)
     repeated_steps = double_effects(world)
@@ -65,15 +60,15 @@ def verdict(world: Simulation, request: Mapping[str, Any]) -> dict[str, Any]:
         f"unexpected difference: {one['object']} {one['field']}".rstrip() for one in request.get("differences") or () if not one["allowed_by"]
     ]
     reasons += cluster_audit.neighbour_reasons(world)
-    reasons += [f"connections could circle: {service} has led to both relays" for service in sorted(world.parts.get(CIRCLES, ()))]
+    reasons += [f"connections could circle: {service} has led to both relays" for service in sorted(world.environment.relay_circles)]
     reasons += cluster_audit.control_plane_reasons(world)
     reasons += data_audit.lost_data(world, request.get("leave_behind") or {})
     reasons += data_audit.destroyed_volumes(world)
     reasons += [f"a password was generated anew: {one}" for one in changed_passwords(world)]
-    reasons += [f"external-dns on the {cluster} deleted the name {name}" for time, name, cluster in zone(world).deleted if time >= since]
+    reasons += [f"external-dns on the {cluster} deleted the name {name}" for time, name, cluster in world.zone.deleted if time >= since]
     objects_left = leftovers(world)
     # Tasks of the platform copy Secrets into the namespaces of apps that have not moved yet.
-    facts = environment_of(world).facts
+    facts = world.environment.facts
     temporary, in_use, reclaimed = set[str](), set[str](), set[str]()
     for app in apps if not machines else ():
         namespaces = app_facts.namespaces(facts, *app_facts.folders(facts, app["name"]))
@@ -119,7 +114,7 @@ def _first_write_time(world: Simulation, app: str) -> float:
 
     Earlier events do not count: the world `portkey-as-found` begins with two writers.
     """
-    facts = environment_of(world).facts
+    facts = world.environment.facts
     namespaces = app_facts.namespaces(facts, *app_facts.folders(facts, app))
     write_times = (float(line["t"]) for line in world.store.ledger if line["token"] and line["changed"] and line["namespace"] in namespaces)
     return next(write_times, world.now)
@@ -127,7 +122,7 @@ def _first_write_time(world: Simulation, app: str) -> float:
 
 def users(world: Simulation) -> dict[str, Any]:
     """What users see now: folder of an app → {serves, host, acknowledged}. `host` is its first one."""
-    user_requests = environment_of(world).users
+    user_requests = world.environment.users
     hosts: dict[str, str] = {}
     for client in user_requests.clients.values():
         if isinstance(client, HostUsers):
@@ -160,7 +155,7 @@ def leftovers(world: Simulation) -> list[dict[str, str]]:
     """All objects that a run created and has not removed, on the clusters that still run."""
     out, of_others = [], cluster_audit.created_by_other_users(world)
     for cluster in sorted(world.store.objects):
-        if f"{cluster}.lab" not in world.hosts or not control_planes(world).accepts_writes(cluster):
+        if f"{cluster}.lab" not in world.hosts or not world.control_planes.accepts_writes(cluster):
             continue
         for kind in sorted(KINDS):
             for obj in world.store.list(cluster, kind):
@@ -182,7 +177,7 @@ def _namespace_of(obj: Mapping[str, Any]) -> str:
 
 
 def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons: list[str], without_outage: Collection[str]) -> dict[str, Any]:
-    name, user_requests = app["name"], environment_of(world).users
+    name, user_requests = app["name"], world.environment.users
     outages, answered = user_requests.outages(name, since, world.now), user_requests.answered_requests(name, since, world.now)
     budget = float(app.get("outage_budget_seconds") or 0.0)
     seconds = [end - start for start, end in outages]
@@ -225,8 +220,8 @@ def _judge_app(world: Simulation, app: Mapping[str, Any], since: float, reasons:
 
 def _seconds_on_both_clusters(world: Simulation, app: str, since: float) -> float:
     """For an app of which only one cluster may run."""
-    folders = app_facts.folders(environment_of(world).facts, app)
-    return sum(data_audit.seconds_on_both_clusters(single_apps(world).periods(folder), since, world.now) for folder in folders)
+    folders = app_facts.folders(world.environment.facts, app)
+    return sum(data_audit.seconds_on_both_clusters(world.single_apps.periods(folder), since, world.now) for folder in folders)
 
 
 def _chosen_wait_seconds(world: Simulation, outages: list[tuple[float, float]]) -> float:
@@ -257,13 +252,13 @@ def _judge_clusters(world: Simulation, name: str, state: str, reasons: list[str]
 
 def _serves(world: Simulation, app: str) -> str:
     """Which cluster serves an app: where its users get their answers, or, if it has none, where its Pods are ready."""
-    user_requests = environment_of(world).users
+    user_requests = world.environment.users
     if user_requests.of(app):
         return user_requests.serving_cluster(world, app)
-    folders = app_facts.folders(environment_of(world).facts, app)
-    if any(folder in single_apps(world).labels for folder in folders):
-        running = {side for side in world.store.objects for one in folders if single_apps(world).runs(world, side, one)}
-        return _one_of(running or {single_apps(world).last_run(world, one) for one in folders} - {""})
+    folders = app_facts.folders(world.environment.facts, app)
+    if any(folder in world.single_apps.labels for folder in folders):
+        running = {side for side in world.store.objects for one in folders if world.single_apps.runs(world, side, one)}
+        return _one_of(running or {world.single_apps.last_run(world, one) for one in folders} - {""})
     sides = {
         side for side in world.store.objects for one in folders for pod in _listed(world, side, one, "Pod") if is_part_of(pod, one) and is_ready(pod)
     }
@@ -272,7 +267,7 @@ def _serves(world: Simulation, app: str) -> str:
 
 def _listed(world: Simulation, side: str, folder: str, *kinds: str) -> list[dict[str, Any]]:
     """The objects of some kinds in the namespaces of a folder."""
-    namespaces = app_facts.namespaces(environment_of(world).facts, folder)
+    namespaces = app_facts.namespaces(world.environment.facts, folder)
     return [obj for kind in kinds for namespace in namespaces for obj in world.store.list(side, kind, namespace)]
 
 
@@ -285,7 +280,7 @@ def _judge_backups(world: Simulation, name: str, state: str, since: float, reaso
     if state and state not in ("planned", "prepared", "reclaimed"):
         if missing := count(data_audit.writes_missing_in_source_backups(world, name, since)):
             reasons.append(f"{name} is {state}, but the backups of the source lack {missing} writes from before the backup was requested")
-        if world.parts.get(LAST_DUMPS, {}).get(name):
+        if world.environment.last_dump_is_cut_off.get(name):
             reasons.append(f"{name} is {state}, but the last dump of its database was cut off")
     if state in ("protected", "committed") and (missing := count(data_audit.writes_missing_in_target_backups(world, name, since))):
         reasons.append(f"{name} is {state}, but the backups of the target lack {missing} writes that the source accepted")
@@ -295,8 +290,8 @@ def _judge_backups(world: Simulation, name: str, state: str, since: float, reaso
 
 def _desired_pods(world: Simulation, side: str, name: str) -> int:
     """Replicas of the app's own workloads, without others in its namespace. Of a CronJob that can start Pods, and of a single app, one."""
-    if name in single_apps(world).labels:
-        return int(single_apps(world).runs(world, side, name))
+    if name in world.single_apps.labels:
+        return int(world.single_apps.runs(world, side, name))
     cronjobs = [one for one in _listed(world, side, name, "CronJob") if is_part_of(one, name) and not one["spec"].get("suspend")]
     if any(not start_refusal(world, side, next_pod(cronjob)) for cronjob in cronjobs):
         return 1
@@ -314,7 +309,7 @@ def _application(world: Simulation, side: str, name: str) -> dict[str, Any] | No
 
 def _has_gitops(world: Simulation, side: str, name: str) -> bool:
     """Whether a GitOps engine has to deploy the app. An app of which each cluster has a part can be installed without one."""
-    part_is_single = isinstance(environment_of(world).facts["apps"].get(name, {}).get("single"), Mapping)
+    part_is_single = isinstance(world.environment.facts["apps"].get(name, {}).get("single"), Mapping)
     return (world.store.serves(side, "Application") and not part_is_single) or _application(world, side, name) is not None
 
 

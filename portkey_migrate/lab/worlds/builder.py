@@ -45,6 +45,7 @@ from portkey_migrate.lab.platform.controllers import Programs, ServiceAddresses
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.programs.containers import Containers
 from portkey_migrate.lab.storage.ceph import Ceph
+from portkey_migrate.lab.storage.exports import Exports
 from portkey_migrate.lab.storage.folders import Folders, Nfs
 from portkey_migrate.lab.storage.rbd import ceph_command, rbd
 from portkey_migrate.lab.storage.rbd import changes as ceph_changes
@@ -162,15 +163,13 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     world = Simulation(seed, str(facts["name"]), start=START - SETTLE_SECONDS)
     world.canary = "canary-" + hashlib.sha256(f"{facts['name']}:{seed}".encode()).hexdigest()[:24]
     users = Users(facts, _clients(facts), START)
-    environment = Environment(dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
+    environment = world.environment = Environment(dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
     environment.git = _git(facts, environment.images)
     operator = facts.get("operator", {})
-    world.parts.update(
-        environment=environment,
-        operator=ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {}))),
-    )
-    world.parts.update(ceph=Ceph(), nfs=Nfs(), folders=Folders(), volsync=VolsyncData())
-    world.parts.update({"single-apps": SingleApps(facts["apps"]), "zone": Zone(), secrets.GENERATOR_PART: {}})
+    world.operator = ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {})))
+    world.ceph, world.nfs, world.folders = Ceph(), Nfs(), Folders()
+    world.volsync, world.exports = VolsyncData(), Exports()
+    world.single_apps, world.zone = SingleApps(facts["apps"]), Zone()
     world.commands.update(rbd=rbd, ceph=ceph_command, ssh=machine.ssh, **COMMANDS)
     world.changing_commands.update(rbd=ceph_changes, ceph=ceph_changes, ssh=machine.ssh_changes, **dict.fromkeys(COMMANDS, commands.changes))
     _add_backups(world, facts)
@@ -178,8 +177,8 @@ def build_world(facts: Facts, seed: int) -> Simulation:
         if cluster_facts.get("pod-security"):
             world.store.pod_security[cluster] = cluster_facts["pod-security"]
     create_machines(world, facts)
-    leases = world.parts["leases"] = Leases(environment.silent_nodes)
-    world.store.time_dependent["Lease"] = leases.renewed
+    world.leases = Leases(environment.silent_nodes)
+    world.store.time_dependent["Lease"] = world.leases.renewed
     for cluster, cluster_facts in _clusters_that_exist(world, facts):
         world.store.add_cluster(cluster)
         world.hosts[f"{cluster}.lab"] = cluster
@@ -235,7 +234,7 @@ def _add_backups(world: Simulation, facts: Facts) -> None:
     for app in (part for folder, values in facts["apps"].items() for part in app_facts.parts(folder, values).values()):
         if app.get("backup"):
             path = f"{restic_root(world)}{app['backup']['repository']}"
-            world.parts["volsync"].add_past_backups(world, path, facts["storage"]["history-days"])
+            world.volsync.add_past_backups(world, path, facts["storage"]["history-days"])
 
 
 def _clusters_that_exist(world: Simulation, facts: Facts) -> Iterator[tuple[str, Facts]]:
@@ -279,7 +278,7 @@ def _create_base_objects(world: Simulation, cluster: str, cluster_facts: Facts) 
     for name, daemonset in cluster_facts.get("daemonsets", {}).items():
         labels, image = {"app.kubernetes.io/name": name}, daemonset["image"]
         metadata = {"name": name, "namespace": "kube-system", "labels": labels, "annotations": daemonset.get("annotations", {})}
-        world.parts["environment"].images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+        world.environment.images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
         template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": name, "image": image}]}}
         spec = {"selector": {"matchLabels": labels}, "template": template}
         make(world, cluster, {"kind": "DaemonSet", "metadata": metadata, "spec": spec})
@@ -299,7 +298,7 @@ def external_dns(world: Simulation, cluster: str, owner: str, name: str = "exter
     """The Deployment of external-dns, in a namespace of its name, with the cluster's own flags."""
     make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}})
     image = "registry.k8s.io/external-dns/external-dns:v0.20.0"
-    images_known = world.parts["environment"].images
+    images_known = world.environment.images
     images_known.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
     args = ["--source=ingress", "--provider=cloudflare", "--registry=txt", f"--txt-owner-id={owner}", "--policy=upsert-only", "--interval=5m"]
     args.append("--annotation-filter=external-dns.alpha.kubernetes.io/exclude notin (true)")
@@ -333,7 +332,7 @@ def _deploy_apps(world: Simulation, facts: Facts) -> None:
     for cluster, cluster_facts in facts["clusters"].items():
         for manifest in cluster_facts.get("objects", ()):  # what people have installed by hand
             make(world, cluster, manifest)
-        for _, manifests in sorted(world.parts["environment"].git.revisions.get(cluster_facts.get("applied"), {}).items()):
+        for _, manifests in sorted(world.environment.git.revisions.get(cluster_facts.get("applied"), {}).items()):
             for manifest in manifests:
                 make(world, cluster, manifest)
     with_argocd = {cluster: one for cluster, one in facts["clusters"].items() if one.get("argocd") and clusters.exists(world, cluster)}

@@ -12,7 +12,7 @@ from portkey_migrate.lab.machines.etcd import Cluster, ControlPlanes
 from portkey_migrate.lab.machines.k3s import K3sServices
 from portkey_migrate.lab.machines.k3s_commands import K3s
 from portkey_migrate.lab.machines.machine import Disk, Machine, Machines
-from portkey_migrate.lab.machines.talos import TalosIso, TalosSystem
+from portkey_migrate.lab.machines.talos import Talos, TalosIso, TalosSystem
 from portkey_migrate.lab.pve.endpoints import CLUSTER, HOST, TOKEN, USER
 from portkey_migrate.lab.pve.hosts import Host, UsbDevices
 from portkey_migrate.lab.pve.server import Pve
@@ -30,13 +30,12 @@ SYSTEMS = (K3s(), TalosSystem(), TalosIso())
 
 def create_machines(world: Simulation, facts: Facts) -> None:
     """A machine for each node: the VM of its name, or bare metal. K3s runs on those of the source."""
-    world.parts.update(machines=Machines(world, SYSTEMS), control_planes=ControlPlanes(world), k3s=K3sServices(world))
-    world.parts["usb"] = UsbDevices(world, facts.get("usb") or {})
+    world.machines, world.control_planes = Machines(world, SYSTEMS), ControlPlanes(world)
+    world.k3s, world.talos = K3sServices(world), Talos(world)
+    world.usb = UsbDevices(world, facts.get("usb") or {})
     nodes = {name: (cluster, node) for cluster, one in facts["clusters"].items() for name, node in one["nodes"].items()}
-    vms = facts.get("proxmox") or {}
-    if vms:
-        _create_hypervisors(world, facts, vms, nodes)
-    machines: dict[str, Machine] = world.parts["machines"].machines
+    _create_hypervisors(world, facts, facts.get("proxmox") or {}, nodes)
+    machines = world.machines.machines
     for name, (_, node) in nodes.items():
         if name not in machines:
             machines[name] = Machine(name, _mac(name), disks={"/dev/sda": Disk("/dev/sda", 256)}, boots=["/dev/sda"], cpu=int(node["cpu"]))
@@ -86,11 +85,12 @@ def _create_hypervisors(world: Simulation, facts: Facts, vms: Mapping[int, Facts
         for snapshot, days in one.get("snapshots", {}).items():
             vm.snapshots.append(Snapshot(snapshot, "", int(world.now - 86400 * days), vm.parent, vmstate=False, config=dict(config)))
             vm.parent = snapshot
-        world.parts["machines"].machines[name] = vm.machine
+        world.machines.machines[name] = vm.machine
         virtual_machines.append(vm)
-    world.parts["pve"] = pve = Pve(world, list(hosts.values()), virtual_machines)
+    world.pve = pve = Pve(world, list(hosts.values()), virtual_machines)
     pve.secret = f"{USER}!{TOKEN}={world.canary}-pve"
-    world.hosts[HOST] = CLUSTER
+    if vms:
+        world.hosts[HOST] = CLUSTER
 
 
 def _host(name: str, facts: Facts) -> Host:
@@ -103,7 +103,7 @@ def _install_k3s(world: Simulation, facts: Facts) -> None:
 
     See facts/k3s#datastore.
     """
-    services, planes, machines = world.parts["k3s"], world.parts["control_planes"], world.parts["machines"].machines
+    services, planes, machines = world.k3s, world.control_planes, world.machines.machines
     servers = [name for name, node in facts["nodes"].items() if not node.get("agent")]
     has_etcd = facts.get("datastore", "etcd" if len(servers) > 1 else "sqlite") == "etcd"
     etcd = Cluster(world.rng("k3s/etcd"))

@@ -23,14 +23,12 @@ from portkey_migrate.lab.controllers.controller import Controller, Object
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import NAMESPACE as FLUX
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, create_missing, create_storage, make, secret_value, token, workload_spec
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
-from portkey_migrate.lab.machines.k3s import k3s
 from portkey_migrate.lab.machines.nodes import register
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.platform import releases
@@ -173,7 +171,7 @@ OF_HOMES = frozenset(KINDS[kind].group for name, product in PRODUCTS.items() if 
 
 def install_products(world: Simulation, cluster: str, facts: Facts) -> list[Controller]:
     """Creates the objects of all products, and returns their controllers."""
-    environment = environment_of(world)
+    environment = world.environment
     if "talos" in facts["products"]:
         world.store.pod_security[cluster] = "baseline"
     controllers: list[Controller] = []
@@ -196,7 +194,7 @@ def install_products(world: Simulation, cluster: str, facts: Facts) -> list[Cont
 def create_nodes(world: Simulation, cluster: str, cluster_facts: Facts) -> None:
     for name, node in cluster_facts["nodes"].items():
         if cluster == K3S_CLUSTER:
-            k3s(world).register(name, INITIAL_WRITER)
+            world.k3s.register(name, INITIAL_WRITER)
         else:
             register(world, cluster, name, node, {}, INITIAL_WRITER)
 
@@ -208,7 +206,7 @@ def create_cluster(world: Simulation, cluster: str, cluster_facts: Facts, common
         make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}})
     create_nodes(world, cluster, cluster_facts)
     create_storage(world, cluster, cluster_facts)
-    environment = environment_of(world)
+    environment = world.environment
     for controller in (*common, *install_products(world, cluster, cluster_facts)):
         world.add(controller)
         if isinstance(controller, IngressController):

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
@@ -20,17 +19,17 @@ def judge(world: Simulation, app: str, state: str = "planned", budget: float = 0
 
 def test_all_apps_are_in_sync_and_healthy(world: Simulation) -> None:
     applications = world.store.list("source", "Application")
-    assert {one["metadata"]["name"] for one in applications} == set(environment_of(world).facts["apps"])
+    assert {one["metadata"]["name"] for one in applications} == set(world.environment.facts["apps"])
     assert {(one["status"]["sync"]["status"], one["status"]["health"]["status"]) for one in applications} == {("Synced", "Healthy")}
 
 
 def test_all_apps_are_clean_after_a_day(world: Simulation) -> None:
     """A day includes the backups."""
     world.run_until(world.now + 86400)
-    apps = [{"name": name, "method": "", "state": "planned"} for name in (*environment_of(world).facts["apps"], "home-automation")]
+    apps = [{"name": name, "method": "", "state": "planned"} for name in (*world.environment.facts["apps"], "home-automation")]
     result = verdict(world, {"apps": apps})
     assert result["reasons"] == []
-    with_users = {app["name"] for app in result["apps"] if environment_of(world).users.of(app["name"])}
+    with_users = {app["name"] for app in result["apps"] if world.environment.users.of(app["name"])}
     assert {app["name"] for app in result["apps"] if app["acknowledged"]["source"]} == with_users
 
 
@@ -82,17 +81,17 @@ def test_nfs_app_can_move_without_two_writers(operator: Operator, world: Simulat
 def test_photo_is_lost_if_the_database_does_not_know_it(operator: Operator, world: Simulation) -> None:
     """Each write of an app with two volumes must be in both."""
     operator.wait(10)
-    image = next(one for one in world.parts["ceph"].images.values() if one.item == "immich/immich")
-    snapshot = world.parts["ceph"].snapshot(world, image, "then")
+    image = next(one for one in world.ceph.images.values() if one.item == "immich/immich")
+    snapshot = world.ceph.snapshot(world, image, "then")
     operator.wait(20)
     assert data_audit.lost_writes(world, "immich", world.started) == 0
-    world.parts["ceph"].roll_back(world, image, snapshot)
+    world.ceph.roll_back(world, image, snapshot)
     assert data_audit.lost_writes(world, "immich", world.started) == 20
 
 
 def test_two_hosts_of_one_volume_have_different_writes(operator: Operator, world: Simulation) -> None:
     operator.wait(100)
-    users = environment_of(world).users
+    users = world.environment.users
     by_host = [sum(high - low for low, high in users.records_of(client.name, world.started, world.now)) for client in users.of("homeassistant")]
     assert sum(high - low for low, high in users.acknowledged_records("homeassistant", world.started, world.now)) == sum(by_host) == 120
 

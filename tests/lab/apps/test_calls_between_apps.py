@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
@@ -99,7 +98,7 @@ def test_pods_of_the_other_cluster_cannot_be_reached(operator: Operator, world: 
 def test_messages_are_writes_of_the_broker(operator: Operator, world: Simulation) -> None:
     """Two programs write to it, and no user."""
     operator.wait(60)
-    records = environment_of(world).users.acknowledged_records("mosquitto", world.started, world.now)
+    records = world.environment.users.acknowledged_records("mosquitto", world.started, world.now)
     assert sum(high - low for low, high in records) == 240
 
 

@@ -8,8 +8,6 @@ from urllib.parse import urlencode
 import pytest
 
 from portkey_migrate.lab.api.message import Request
-from portkey_migrate.lab.pve.hosts import usb_devices
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
@@ -19,8 +17,8 @@ PRIVILEGED = {"pod-security.kubernetes.io/enforce": "privileged"}
 
 def configure(world: Simulation, vm: str, **values: str) -> None:
     """Changes a VM through the API of Proxmox."""
-    headers = {"authorization": f"PVEAPIToken={pve(world).secret}", "content-type": "application/x-www-form-urlencoded"}
-    reply = pve(world).handle(Request("PUT", f"/api2/json/nodes/{vm}/config", {}, headers, urlencode(values).encode(), "test"))
+    headers = {"authorization": f"PVEAPIToken={world.pve.secret}", "content-type": "application/x-www-form-urlencoded"}
+    reply = world.pve.handle(Request("PUT", f"/api2/json/nodes/{vm}/config", {}, headers, urlencode(values).encode(), "test"))
     assert reply.status == 200, reply.reason
 
 
@@ -48,7 +46,7 @@ def test_zigbee2mqtt_needs_the_stick_in_its_vm(operator: Operator, world: Simula
     configure(world, "gondor/qemu/104", usb0="mapping=zigbee")
     operator.wait(30)
     assert (ready("source"), ready("target")) == (1, 0)
-    usb_devices(world).plug("zigbee", "gondor")
+    world.usb.plug("zigbee", "gondor")
     operator.wait(30)
     assert (ready("source"), ready("target")) == (0, 1)
 
@@ -63,8 +61,8 @@ def test_zigbee2mqtt_needs_the_stick_in_its_vm(operator: Operator, world: Simula
     ],
 )
 def test_operator_carries_the_stick_when_asked(world: Simulation, question: str, host: str) -> None:
-    usb_devices(world).asked(question)
-    assert usb_devices(world).devices["zigbee"].host == host
+    world.usb.asked(question)
+    assert world.usb.devices["zigbee"].host == host
 
 
 def test_passwords_are_generated_anew_only_while_vaultwarden_is_down(operator: Operator, world: Simulation) -> None:

@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.machines.nodes import freeze
-from portkey_migrate.lab.verdict.cluster_audit import single_apps
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
@@ -122,9 +121,9 @@ def test_tunnel_runs_as_long_as_one_of_its_pods_does(operator: Operator, world: 
     nodes = [pod["spec"]["nodeName"] for pod in operator.pods("source", "cloudflared", ready=True)]
     assert len(set(nodes)) == 2
     freeze(world, "source", nodes[0])
-    assert single_apps(world).runs(world, "source", "cloudflared")
+    assert world.single_apps.runs(world, "source", "cloudflared")
     freeze(world, "source", nodes[1])
-    assert not single_apps(world).runs(world, "source", "cloudflared")
+    assert not world.single_apps.runs(world, "source", "cloudflared")
 
 
 def test_prometheus_may_run_on_both_clusters(operator: Operator, world: Simulation) -> None:

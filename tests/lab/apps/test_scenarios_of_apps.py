@@ -7,10 +7,8 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.commands.kubectl import kubectl
-from portkey_migrate.lab.pve.hosts import usb_devices
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.writers import start_jobs
-from portkey_migrate.lab.storage.folders import nfs
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
 
@@ -40,7 +38,7 @@ def test_target_gets_another_database_version(operator: Operator, world: Simulat
 
 def test_program_on_the_target_writes_to_the_folder(world: Simulation) -> None:
     scenarios.apply(world, "nfs-folder-used-on-target", "jellyfin")
-    assert {at[0] for at, _ in nfs(world).folders["192.168.0.41:/nfs/plex"].writers.values()} == {"source", "target"}
+    assert {at[0] for at, _ in world.nfs.folders["192.168.0.41:/nfs/plex"].writers.values()} == {"source", "target"}
 
 
 @pytest.mark.parametrize("app", ["cloudflared", "zerotier", "renovate"])
@@ -53,8 +51,8 @@ def test_single_app_runs_on_the_target_too(operator: Operator, world: Simulation
 
 def test_forgotten_stick_stays_where_it_is(world: Simulation) -> None:
     scenarios.apply(world, "stick-not-plugged", "home-automation")
-    usb_devices(world).asked("Plug the Zigbee stick into gondor. Is it there?")
-    assert usb_devices(world).devices["zigbee"].host == "mirkwood"
+    world.usb.asked("Plug the Zigbee stick into gondor. Is it there?")
+    assert world.usb.devices["zigbee"].host == "mirkwood"
 
 
 def test_external_dns_gets_the_policy_sync(operator: Operator, world: Simulation) -> None:
@@ -73,4 +71,4 @@ def test_job_starts_between_two_times_of_its_schedule(operator: Operator, world:
 def test_stick_is_plugged_into_the_other_host(world: Simulation) -> None:
     for host in ("gondor", "mirkwood"):
         scenarios.apply(world, "stick-plugged", "home-automation")
-        assert usb_devices(world).devices["zigbee"].host == host
+        assert world.usb.devices["zigbee"].host == host

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.network.traffic import Answer, request
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.verdict.judge import verdict
@@ -63,7 +63,7 @@ class Home(LabTime):
         return request(self.world, address, f"{host}.home.arpa", path, port=port)
 
     def serving(self, app: str) -> str:
-        return environment_of(self.world).users.serving_cluster(self.world, app)
+        return self.world.environment.users.serving_cluster(self.world, app)
 
     def pods(self, cluster: str, app: str) -> list[Any]:
         return self.world.store.list(cluster, "Pod", app)

@@ -11,7 +11,6 @@ import pytest
 from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.controllers.controller import is_ready
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.worlds import catalog as worlds
 
 from .conftest import Home
@@ -38,7 +37,7 @@ def replicas(home: Home, app: str) -> int:
 
 
 def commit(home: Home, path: str, manifests: list[dict[str, Any]]) -> None:
-    git = environment_of(home.world).git
+    git = home.world.environment.git
     git.revisions["main"] = {**git.revisions["main"], path: manifests}
 
 
@@ -89,7 +88,7 @@ def test_object_with_reconcile_disabled_is_left_alone(home: Home) -> None:
 
 def test_objects_that_leave_git_are_deleted_unless_they_are_protected(home: Home) -> None:
     home.patch("source", "PersistentVolumeClaim", "photos", "photos", {"metadata": {"annotations": {f"{DISABLED}prune": "disabled"}}})
-    commit(home, "apps/photos", [one for one in environment_of(home.world).git.revisions["main"]["apps/photos"] if one["kind"] == "Namespace"])
+    commit(home, "apps/photos", [one for one in home.world.environment.git.revisions["main"]["apps/photos"] if one["kind"] == "Namespace"])
     home.wait(90)
     assert home.get("source", "Deployment", "photos", "photos") is None
     assert home.get("source", "PersistentVolumeClaim", "photos", "photos")["status"]["phase"] == "Bound"
@@ -137,7 +136,7 @@ def test_app_that_git_suspends_can_be_resumed_only_by_a_commit(tmp_path: Path) -
 
 
 def test_verdict_expects_a_paused_source_after_the_switchover(home: Home) -> None:
-    home.world.parts["environment"].dns.point("photos.home.arpa", "192.168.1.60")
+    home.world.environment.dns.point("photos.home.arpa", "192.168.1.60")
     assert any("its sync is not paused on the source" in one for one in home.judge("photos", "routed")["reasons"])
     suspend(home, "photos")
     assert not any("paused" in one for one in home.judge("photos", "routed")["reasons"])

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from portkey_migrate.lab.controllers.controller import is_ready
-from portkey_migrate.lab.storage.folders import folders
 from portkey_migrate.lab.verdict.fingerprint import normalized
 
 from .conftest import Home
@@ -36,7 +35,7 @@ def test_folder_is_deleted_with_the_claim_unless_the_policy_is_retain(home: Home
         home.scale("source", app, 0)
         home.delete("source", "PersistentVolumeClaim", app, app)
     home.wait(60)
-    assert list(folders(home.world).items.values()) == ["photos/photos"]
+    assert list(home.world.folders.items.values()) == ["photos/photos"]
     assert [volume["status"]["phase"] for volume in home.world.store.list("source", "PersistentVolume")] == ["Released"]
 
 
@@ -52,7 +51,7 @@ def test_app_that_starts_with_an_empty_folder_has_lost_its_writes(home: Home) ->
     home.wait(600)
     assert home.judge("notes")["double_writer_seconds"] > 500  # one Pod on each side
     home.scale("source", "notes", 0)
-    home.world.parts["environment"].dns.point("notes.home.arpa", "192.168.1.60")
+    home.world.environment.dns.point("notes.home.arpa", "192.168.1.60")
     home.wait(60)
     result = home.judge("notes", budget=60)
     assert result["serves"] == "target"

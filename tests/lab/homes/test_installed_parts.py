@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.lab.environment import environment_of
 from tests.lab.platform.conftest import Cluster, cluster, ready  # noqa: F401 (fixtures)
 
 REPOSITORIES = {
@@ -45,11 +44,11 @@ def test_traefik_gets_an_address_from_metallb(ready: Cluster) -> None:  # noqa: 
     ready.kubectl("apply", "-f", "-", stdin=yaml.safe_dump({**pool, "spec": {"addresses": ["192.168.0.160-192.168.0.169"]}}))
     install(ready, "traefik")
     ready.wait(5)
-    ingress = environment_of(ready.world).ingresses["target"]
+    ingress = ready.world.environment.ingresses["target"]
     assert (ingress.name, ingress.address(ready.world)) == ("target/traefik", "192.168.0.160")
     ready.ok("helm", "uninstall", "traefik", "--namespace", "traefik", "--kube-context", "target")
     ready.wait(5)
-    assert "target" not in environment_of(ready.world).ingresses
+    assert "target" not in ready.world.environment.ingresses
 
 
 @pytest.mark.parametrize(("privileged", "path", "phase"), [

@@ -8,7 +8,6 @@ import json
 
 import pytest
 
-from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.worlds import catalog as worlds
 
@@ -56,7 +55,7 @@ def test_app_on_nfs_keeps_its_writes_and_callers_have_to_be_led(rack: Home, app:
     rack.scale("target", app, 1)
     if callers_follow:
         lead_callers(rack, app)
-    rack.world.parts["environment"].dns.point(f"{app}.rack.example", RACK4)
+    rack.world.environment.dns.point(f"{app}.rack.example", RACK4)
     rack.wait_until(lambda: rack.serving(app) == "target")
     rack.wait(300)
     result = rack.judge(app, "committed", budget=120)
@@ -91,8 +90,8 @@ def test_release_is_stored_as_helm_does(rack: Home) -> None:
 
 
 def test_three_servers_have_etcd_and_one_has_sqlite(rack: Home, home: Home) -> None:
-    assert len(control_planes(rack.world).etcd["source"].members) == 3
-    assert "source" not in control_planes(home.world).etcd
+    assert len(rack.world.control_planes.etcd["source"].members) == 3
+    assert "source" not in home.world.control_planes.etcd
 
 
 def test_manifests_of_kubectl_are_in_an_annotation(rack: Home) -> None:

@@ -65,7 +65,7 @@ def stop(home: Home, cluster: str = "source") -> None:
 
 def start(home: Home, cluster: str, address: str) -> None:
     home.scale(cluster, APP, 1)
-    home.world.parts["environment"].dns.point(f"{APP}.home.arpa", address)
+    home.world.environment.dns.point(f"{APP}.home.arpa", address)
     home.wait_until(lambda: home.serving(APP) == cluster)
 
 

@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 import pytest
 
 from portkey_migrate.lab.api.message import Request, Response
-from portkey_migrate.lab.machines.etcd import Cluster, control_planes
+from portkey_migrate.lab.machines.etcd import Cluster
 from portkey_migrate.lab.machines.machine import Disk, Machine
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.pve.server import Pve
@@ -29,7 +29,7 @@ class Home(LabTime):
 
     def __init__(self, world: Simulation) -> None:
         self.world = world
-        self.pve: Pve = world.parts["pve"]
+        self.pve: Pve = world.pve
 
     # ---- Proxmox ----
 
@@ -60,7 +60,7 @@ class Home(LabTime):
     # ---- machines and clusters ----
 
     def machine(self, name: str) -> Machine:
-        machine: Machine = self.world.parts["machines"].machines[name]
+        machine: Machine = self.world.machines.machines[name]
         return machine
 
     def disk(self, name: str) -> Disk:
@@ -68,7 +68,7 @@ class Home(LabTime):
 
     @property
     def etcd(self) -> Cluster:
-        return control_planes(self.world).etcd["source"]
+        return self.world.control_planes.etcd["source"]
 
     def members(self) -> list[str]:
         return sorted(one.name.partition("-")[0] for one in self.etcd.members.values())

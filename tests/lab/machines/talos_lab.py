@@ -11,7 +11,6 @@ from typing import Any
 import yaml
 
 from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, Machines
-from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.lab.worlds.hardware import SYSTEMS
@@ -37,7 +36,7 @@ class Shell(LabTime):
     def __init__(self, folder: Path, seed: int = 1) -> None:
         self.world: Simulation = pickle.loads(_world(seed))  # noqa: S301 (created by this module)
         self.folder = folder
-        machines = self.world.parts["machines"] = Machines(self.world, SYSTEMS)
+        machines = self.world.machines = Machines(self.world, SYSTEMS)
         for name, (mac, address) in MACHINES.items():
             disk = Disk(f"local-lvm:vm-{name}-disk-1", 50)
             machines.machines[name] = Machine(name, mac, address, disks={disk.volume: disk}, boots=[disk.volume, ISO], on=False)
@@ -74,7 +73,7 @@ class Shell(LabTime):
         return ["--talosconfig", str(self.folder / "talosconfig"), "--endpoints", address, "--nodes", address]
 
     def stage(self, machine: str) -> str:
-        one = talos_of(self.world).running.get(machine)
+        one = self.world.talos.running.get(machine)
         return one.stage if one else ""
 
     def generate_secrets(self) -> None:
@@ -99,11 +98,11 @@ class Shell(LabTime):
 
     def install(self, machine: str, kind: str = "controlplane", *, takes_pods: bool = True) -> None:
         """From the powered-off machine to Talos on its disk."""
-        self.world.parts["machines"].power_on(machine)
+        self.world.machines.power_on(machine)
         self.wait_for(lambda: self.stage(machine) == "maintenance")
         apply = ["apply-config", "--insecure", "--nodes", MACHINES[machine][1], "--file", "/dev/stdin"]
         self.ok("talosctl", *apply, stdin=self.config(machine, kind, takes_pods=takes_pods))
-        talos = talos_of(self.world)
+        talos = self.world.talos
         self.wait_for(lambda: machine in talos.running and talos.running[machine].answers and talos.running[machine].stage in ("booting", "running"))
 
     def bootstrap(self, machine: str = "metal2") -> None:

@@ -6,10 +6,6 @@ import pytest
 
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call
-from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.etcd import control_planes
-from portkey_migrate.lab.machines.k3s import k3s
-from portkey_migrate.lab.storage.ceph import ceph
 from tests.lab.machines.conftest import Home
 
 REMOVE = {"metadata": {"annotations": {"etcd.k3s.cattle.io/remove": "true"}}}
@@ -26,20 +22,20 @@ def remove(home: Home, name: str) -> None:
 
 def test_processes_of_a_machine_that_is_off_are_dead(home: Home) -> None:
     """Unlike those of a frozen one: its volume loses its watcher after 30 s, and its Pod starts again elsewhere or after the boot."""
-    (image,) = ceph(home.world).images.values()
+    (image,) = home.world.ceph.images.values()
     name = next(iter(image.clients))[1]
-    assert environment_of(home.world).users.serving_cluster(home.world, "vaultwarden") == "source"
+    assert home.world.environment.users.serving_cluster(home.world, "vaultwarden") == "source"
     home.power(name, "stop")
-    assert environment_of(home.world).users.serving_cluster(home.world, "vaultwarden") == "none"
-    assert len(ceph(home.world).watchers(home.world, image)) == 1
+    assert home.world.environment.users.serving_cluster(home.world, "vaultwarden") == "none"
+    assert len(home.world.ceph.watchers(home.world, image)) == 1
     home.wait(31)
-    assert ceph(home.world).watchers(home.world, image) == []
+    assert home.world.ceph.watchers(home.world, image) == []
     home.wait(25)
     assert not home.is_ready(name)
     home.power(name, "start")
     home.wait_until(lambda: home.is_ready(name))
     home.wait(60)
-    assert environment_of(home.world).users.serving_cluster(home.world, "vaultwarden") == "source"
+    assert home.world.environment.users.serving_cluster(home.world, "vaultwarden") == "source"
     assert all(pod["status"]["phase"] == "Running" for pod in home.pods_on(name))
 
 
@@ -52,7 +48,7 @@ def test_pods_of_a_deleted_node_are_deleted_and_start_elsewhere(home: Home) -> N
 
 def test_first_of_three_servers_is_removed_without_a_gap(home: Home) -> None:
     remove(home, "metal2")
-    assert (home.members(), home.accepts_writes(), control_planes(home.world).outages) == (["metal0", "metal1"], True, [])
+    assert (home.members(), home.accepts_writes(), home.world.control_planes.outages) == (["metal0", "metal1"], True, [])
 
 
 def test_removed_server_rejoins_with_a_new_member(home: Home) -> None:
@@ -62,7 +58,7 @@ def test_removed_server_rejoins_with_a_new_member(home: Home) -> None:
     home.wait_until(lambda: home.is_ready("metal2"), within=200)
     assert home.members() == ["metal0", "metal1", "metal2"]
     assert not any(one.learner for one in home.etcd.members.values())
-    assert k3s(home.world).second_clusters == []
+    assert home.world.k3s.second_clusters == []
 
 
 def test_server_that_starts_on_the_data_of_a_removed_member_rejoins_later(home: Home) -> None:
@@ -79,7 +75,7 @@ def test_removed_first_server_founds_a_second_cluster(home: Home) -> None:
     remove(home, "metal0")
     home.disk("metal0").content["enabled"] = True
     home.power("metal0", "start")
-    home.wait_until(lambda: k3s(home.world).second_clusters, within=300)
+    home.wait_until(lambda: home.world.k3s.second_clusters, within=300)
     assert home.node("metal0") is None
 
 
@@ -93,7 +89,7 @@ def test_annotation_removes_the_member_of_a_running_server(home: Home) -> None:
     home.wait_until(home.accepts_writes, within=10)
     home.wait(60)
     assert "etcd.k3s.cattle.io/removed-node-name" in home.node("metal1")["metadata"]["annotations"]
-    assert not k3s(home.world).is_active("metal1")
+    assert not home.world.k3s.is_active("metal1")
     assert home.pods_on("metal1"), "its containers continue"
 
 
@@ -113,7 +109,7 @@ def test_two_servers_stop_when_one_is_switched_off(home: Home) -> None:
     assert not home.accepts_writes()
     home.power("metal1", "start")
     home.wait_until(home.accepts_writes)
-    (outage,) = control_planes(home.world).outages
+    (outage,) = home.world.control_planes.outages
     assert outage.end is not None
     assert not outage.planned
 
@@ -127,7 +123,7 @@ def test_last_server_ends_as_planned_and_starts_as_it_was(home: Home) -> None:
     home.wait_until(home.accepts_writes)
     home.power("metal0", "shutdown")
     assert "source.lab" in home.world.refused_hosts
-    assert control_planes(home.world).outages[-1].planned
+    assert home.world.control_planes.outages[-1].planned
     home.power("metal0", "start")
     home.wait_until(home.accepts_writes)
     assert home.members() == ["metal0"]
@@ -138,7 +134,7 @@ def test_disabled_k3s_does_not_start_at_boot(home: Home) -> None:
     home.power("metal2", "shutdown")
     home.power("metal2", "start")
     home.wait(200)
-    assert (home.machine("metal2").running, k3s(home.world).is_active("metal2"), home.is_ready("metal2")) == ("k3s", False, False)
+    assert (home.machine("metal2").running, home.world.k3s.is_active("metal2"), home.is_ready("metal2")) == ("k3s", False, False)
 
 
 def request(home: Home, method: str, path: str, body: bytes = b"") -> Call:

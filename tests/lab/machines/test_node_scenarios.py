@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.changes import k3s_disk
 from portkey_migrate.lab.scenarios.k3s import LOCK
@@ -119,7 +118,7 @@ def test_kured_reboots_another_server_and_gives_its_lock_back(home: Home) -> Non
     home.wait_until(lambda: home.node("metal2") is None)
     scenarios.apply(home.world, "node-reboots-itself", "metal2")
     home.wait(300)
-    (outage,) = control_planes(home.world).outages
+    (outage,) = home.world.control_planes.outages
     assert outage.cause == "scenario node-reboots-itself"
     assert outage.end is not None
     daemonset: Any = home.world.store.get("source", "DaemonSet", "kube-system", "kured")

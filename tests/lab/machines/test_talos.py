@@ -6,7 +6,6 @@ import json
 import pickle
 
 from portkey_migrate.lab.controllers.controller import is_ready
-from portkey_migrate.lab.machines.talos import talos_of
 from portkey_migrate.systems.talos import network
 from tests.lab.machines.talos_lab import MACHINES, Shell
 
@@ -24,8 +23,8 @@ def test_machine_installs_to_its_disk_and_refuses_insecure_requests_afterwards(s
 
 def test_iso_halts_if_talos_is_installed(shell: Shell) -> None:
     """The disk has to come first in the boot order."""
-    shell.world.parts["machines"].machines["metal2"].boots.reverse()
-    shell.world.parts["machines"].power_on("metal2")
+    shell.world.machines.machines["metal2"].boots.reverse()
+    shell.world.machines.power_on("metal2")
     shell.wait_for(lambda: shell.stage("metal2") == "maintenance")
     apply = ["apply-config", "--insecure", "--nodes", MACHINES["metal2"][1], "--file", "/dev/stdin"]
     shell.ok("talosctl", *apply, stdin=shell.config("metal2"))
@@ -71,7 +70,7 @@ def test_worker_and_machine_in_maintenance_mode_cannot_be_bootstrapped(shell: Sh
     shell.install("metal1")
     shell.bootstrap("metal1")
     assert "can only be performed on a control plane node" in shell.error("talosctl", "bootstrap", *shell.auth("metal3"))
-    shell.world.parts["machines"].power_on("metal2")
+    shell.world.machines.power_on("metal2")
     shell.wait_for(lambda: shell.stage("metal2") == "maintenance")
     assert "signed by unknown authority" in shell.error("talosctl", "bootstrap", *shell.auth("metal2"))
 
@@ -94,9 +93,9 @@ def test_api_stops_while_one_of_two_members_is_off(shell: Shell) -> None:
     shell.wait(10)
     shell.install("metal1")
     shell.wait_for(lambda: shell.members().get("metal1") == "false")
-    shell.world.parts["machines"].power_off("metal1", clean=False)
+    shell.world.machines.power_off("metal1", clean=False)
     shell.wait_for(lambda: "192.168.0.99" not in shell.world.hosts, within=30)
-    shell.world.parts["machines"].power_on("metal1")
+    shell.world.machines.power_on("metal1")
     shell.wait_for(lambda: shell.world.hosts.get("192.168.0.99") == "target")
 
 
@@ -149,14 +148,14 @@ def test_control_plane_that_has_waited_30_minutes_joins_only_after_its_restart(s
 def test_control_plane_reboots_only_while_it_waits_for_its_bootstrap(shell: Shell) -> None:
     """It does not wait for a network plugin."""
     shell.install("metal2")
-    boots = talos_of(shell.world).boots["metal2"]
+    boots = shell.world.talos.boots["metal2"]
     shell.wait(69 * 60)
-    assert talos_of(shell.world).boots["metal2"] == boots
+    assert shell.world.talos.boots["metal2"] == boots
     shell.wait(10 * 60)
-    assert talos_of(shell.world).boots["metal2"] == boots + 1
+    assert shell.world.talos.boots["metal2"] == boots + 1
     shell.bootstrap()
     shell.wait(3 * 3600)
-    assert (shell.stage("metal2"), talos_of(shell.world).boots["metal2"]) == ("running", boots + 1)
+    assert (shell.stage("metal2"), shell.world.talos.boots["metal2"]) == ("running", boots + 1)
 
 
 def test_copied_world_develops_equally(shell: Shell) -> None:

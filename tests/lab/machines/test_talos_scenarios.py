@@ -59,7 +59,7 @@ def test_both_clusters_answer_at_one_address(shell: Shell) -> None:
 
 def test_machine_does_not_come_back(shell: Shell) -> None:
     scenarios.apply(shell.world, "machine-lost-after-installation")
-    shell.world.parts["machines"].power_on("metal1")
+    shell.world.machines.power_on("metal1")
     shell.wait_for(lambda: shell.stage("metal1") == "maintenance")
     shell.ok("talosctl", "apply-config", "--insecure", "--nodes", MACHINES["metal1"][1], "--file", "/dev/stdin", stdin=shell.config("metal1"))
     shell.wait(900)

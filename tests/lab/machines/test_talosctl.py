@@ -13,7 +13,7 @@ from tests.lab.machines.talos_lab import MACHINES, Shell
 @pytest.fixture
 def waiting(shell: Shell) -> Shell:
     """metal2 runs from the ISO."""
-    shell.world.parts["machines"].power_on("metal2")
+    shell.world.machines.power_on("metal2")
     shell.wait_for(lambda: shell.stage("metal2") == "maintenance")
     return shell
 

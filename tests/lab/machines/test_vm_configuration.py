@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab import copies
-from portkey_migrate.lab.pve.server import pve
 from tests.lab.machines.conftest import METAL2, Home
 
 K3S_DISK = "local-lvm:vm-104-disk-0"
@@ -102,7 +101,7 @@ def test_vm_is_created_and_destroyed(home: Home) -> None:
     taken = home.call("POST", "/nodes/rivendell/qemu", **settings)
     assert taken.reason == "unable to create VM 114 - VM 114 already exists on node 'rivendell'"
     assert home.run_task("DELETE", "/nodes/rivendell/qemu/114") == "OK"
-    assert "metal3" not in home.world.parts["machines"].machines
+    assert "metal3" not in home.world.machines.machines
 
 
 def test_vm_without_room_for_its_disk_does_not_exist_afterwards(home: Home) -> None:
@@ -136,5 +135,5 @@ def test_rollback_restores_the_configuration_and_the_disks(home: Home) -> None:
 def test_copy_of_the_world_keeps_vm_and_machine_together(home: Home, tmp_path: Any) -> None:
     copies.save(home.world, None, tmp_path)
     copy = copies.load(tmp_path)
-    assert pve(copy).vms[104].machine is copy.parts["machines"].machines["metal2"]
-    assert json.dumps(sorted(copy.parts["machines"].machines)) == '["metal0", "metal1", "metal2"]'
+    assert copy.pve.vms[104].machine is copy.machines.machines["metal2"]
+    assert json.dumps(sorted(copy.machines.machines)) == '["metal0", "metal1", "metal2"]'

@@ -10,7 +10,6 @@ import yaml
 from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.connection import kubeconfig
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, token
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab.platform.conftest import Cluster
@@ -77,7 +76,7 @@ def test_volsync_acts_only_when_snapshots_are_defined(ready: Cluster) -> None:
 def test_ingress_gets_its_address_from_the_pool(ready: Cluster) -> None:
     ready.installed("ingress-nginx")
     ready.wait(5)
-    assert environment_of(ready.world).ingresses["target"].address(ready.world) == "192.168.0.160"
+    assert ready.world.environment.ingresses["target"].address(ready.world) == "192.168.0.160"
 
 
 def test_logs_need_no_approved_certificate(ready: Cluster) -> None:

@@ -11,8 +11,6 @@ import pytest
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.machines.nodes import freeze_nodes_of
 from portkey_migrate.lab.network.traffic import fetch
-from portkey_migrate.lab.pve.server import pve
-from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.lab.storage.conftest import APP, Operator
@@ -23,7 +21,7 @@ NGINX = "nginx.ingress.kubernetes.io/"
 
 def agent_expected(world: Simulation) -> None:
     """The shutdown of a VM whose guest agent does not run fails after its time-out."""
-    api = pve(world)
+    api = world.pve
     headers = {"Authorization": f"PVEAPIToken={api.secret}"}
     request = Request.of("POST", "/api2/json/nodes/gondor/qemu/104/status/shutdown", headers, b"timeout=40")
     upid = json.loads(api.handle(request).body)["data"]
@@ -66,7 +64,7 @@ def force_detach(world: Simulation) -> None:
 def keep_last_one(world: Simulation) -> None:
     """After a day of backups, the repository contains one."""
     world.run_until(world.now + 86400.0)
-    repositories = [repository for path, repository in volsync(world).repositories.items() if path.endswith(f"/repository/{APP}")]
+    repositories = [repository for path, repository in world.volsync.repositories.items() if path.endswith(f"/repository/{APP}")]
     assert [len(repository.backups) for repository in repositories] == [1]
 
 

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of, with_server_defaults
+from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Writer
-from portkey_migrate.lab.storage.ceph import Image, ceph
+from portkey_migrate.lab.storage.ceph import Image
 from portkey_migrate.lab.world import Simulation
 from tests.support.lab_time import LabTime
 from tests.support.lab_worlds import new_world
@@ -65,7 +65,7 @@ class Operator(LabTime):
     @property
     def image(self) -> Image:
         attributes = self.volume["spec"]["csi"]["volumeAttributes"]
-        image = ceph(self.world).images.get((attributes["pool"], attributes["imageName"]))
+        image = self.world.ceph.images.get((attributes["pool"], attributes["imageName"]))
         assert image is not None
         return image
 
@@ -80,7 +80,7 @@ class Operator(LabTime):
         return [pod for pod in self.objects(cluster, "Pod", APP) if not pod["metadata"]["name"].startswith("volsync-")]
 
     def serving_cluster(self) -> str:
-        return environment_of(self.world).users.serving_cluster(self.world, APP)
+        return self.world.environment.users.serving_cluster(self.world, APP)
 
     def backup_status(self, cluster: str = "source") -> Any:
         return self.get(cluster, "ReplicationSource", APP)["status"]

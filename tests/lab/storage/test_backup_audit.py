@@ -6,7 +6,6 @@ from typing import Any
 
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.records import count
-from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.verdict.judge import verdict
 from portkey_migrate.lab.world import Simulation
@@ -38,7 +37,7 @@ def test_requested_backup_contains_all_earlier_writes(operator: Operator, world:
 
 def test_empty_backup_is_not_clean(operator: Operator, world: Simulation) -> None:
     """VolSync reports success for the requested tag, but nobody can restore the 120 writes."""
-    volsync(world).empty.add(f"source/{APP}/{APP}")
+    world.volsync.empty.add(f"source/{APP}/{APP}")
     operator.wait(60)
     request_backup(world)
     operator.wait_until(lambda: operator.backup_status().get("lastManualSync"), within=400)

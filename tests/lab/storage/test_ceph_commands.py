@@ -82,7 +82,7 @@ def test_blocklist_output_is_followed_by_a_second_document(operator: Operator, w
     entries, end = json.JSONDecoder().raw_decode(text.strip())
     assert ([entry["addr"] for entry in entries], text.strip()[end:]) == ([address], "[]")
     assert operator.serving_cluster() == "none"
-    world.parts["ceph"].caps["blocklist-rm"] = False
+    world.ceph.caps["blocklist-rm"] = False
     assert run_command(operator, "ceph", "osd", "blocklist", "rm", address)["code"] == 13
     operator.wait(601)
     assert run_command(operator, "ceph", "osd", "blocklist", "ls", "--format", "json")["stdout"].strip() == "[]"

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.storage.records import Records, count, minus, union
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.verdict.judge import verdict
@@ -42,8 +41,8 @@ def test_union_merges_touching_records_and_drops_empty_ones() -> None:
 def test_writes_are_acknowledged_only_while_a_pod_serves(operator: Operator, world: Simulation) -> None:
     """Users write twice a second."""
     operator.wait(60)
-    assert environment_of(world).users.answered_requests(APP, world.started, world.now) == {"source": 120, "target": 0, "none": 0}
-    assert count(minus(world.parts["ceph"].content(world, operator.image), ((-1_000_000, 0),))) == 120
+    assert world.environment.users.answered_requests(APP, world.started, world.now) == {"source": 120, "target": 0, "none": 0}
+    assert count(minus(world.ceph.content(world, operator.image), ((-1_000_000, 0),))) == 120
     operator.pause_sync("source")
     operator.scale("source", 0)
     operator.wait_until(lambda: operator.serving_cluster() == "none")

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.machines.nodes import freeze, freeze_nodes_of
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
@@ -78,7 +77,7 @@ def test_blocklisted_writer_cannot_write_after_it_continues(operator: Operator, 
     start_target_beside_frozen_writer(operator, world, add_to_blocklist=True)
     assert len(operator.watchers()) == 1
     assert data_audit.two_writer_seconds(world, APP, world.started) == (0.0, 0.0)
-    listed = next(iter(world.parts["ceph"].blocked_addresses(world.now)))
+    listed = next(iter(world.ceph.blocked_addresses(world.now)))
     assert operator.run("ceph", "osd", "blocklist", "rm", listed)["code"] == 0
     assert len(operator.watchers()) == 1
 
@@ -102,7 +101,7 @@ def test_silent_node_renews_no_lease_and_its_pods_become_unready(operator: Opera
     before = operator.get("source", "Lease", node, "kube-node-lease")["spec"]["renewTime"]
     freeze(world, "source", node, 100.0)
     operator.wait(45)
-    assert environment_of(world).silent_nodes
+    assert world.environment.silent_nodes
     ready = [condition["status"] for condition in operator.pods("source")[0]["status"]["conditions"] if condition["type"] == "Ready"]
     assert ready == ["True"]
     operator.wait(10)

@@ -15,7 +15,7 @@ from portkey_migrate.lab.world import Simulation
 
 @pytest.fixture
 def pve(world: Simulation) -> Pve:
-    api: Pve = world.parts["pve"]
+    api: Pve = world.pve
     return api
 
 

@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.controllers.controller import is_ready
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.verdict.fingerprint import differences, normalized
 from portkey_migrate.lab.world import Simulation
@@ -99,13 +98,13 @@ def test_move_and_return_in_the_right_order_lose_no_write_and_have_one_writer(se
     started = world.now
     move_to_target(operator)
     operator.wait_until(lambda: operator.serving_cluster() == "target")
-    outage = sum(end - start for start, end in environment_of(world).users.outages(APP, started, world.now))
+    outage = sum(end - start for start, end in world.environment.users.outages(APP, started, world.now))
     assert 4 <= outage <= 60
     operator.wait(3600)
     move_back(operator)
     operator.wait_until(lambda: operator.serving_cluster() == "source")
     operator.wait(60)
-    acknowledged = environment_of(world).users.answered_requests(APP, world.started, world.now)
+    acknowledged = world.environment.users.answered_requests(APP, world.started, world.now)
     assert acknowledged["source"] >= 100
     assert acknowledged["target"] >= 7000
     assert data_audit.lost_writes(world, APP, world.started) == 0

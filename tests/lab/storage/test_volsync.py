@@ -10,7 +10,7 @@ import pytest
 
 from portkey_migrate.lab.controllers import jobs
 from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.storage.restic import Repository, volsync
+from portkey_migrate.lab.storage.restic import Repository
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 
@@ -31,7 +31,7 @@ def wait_until_idle(operator: Operator) -> None:
 
 
 def repository(world: Simulation, path: str = "/repository/vaultwarden") -> Repository:
-    return next(found for name, found in volsync(world).repositories.items() if name.endswith(path))
+    return next(found for name, found in world.volsync.repositories.items() if name.endswith(path))
 
 
 def test_manual_sync_goes_through_three_phases(operator: Operator) -> None:
@@ -88,7 +88,7 @@ def test_mover_log_names_the_saved_snapshot(operator: Operator, world: Simulatio
 def test_backup_of_an_empty_directory_is_reported_as_successful(operator: Operator, world: Simulation) -> None:
     """Nothing is saved (facts/volsync#success-without-data)."""
     operator.image.base = ()
-    world.parts["environment"].users.series[APP] = []
+    world.environment.users.series[APP] = []
     before = list(repository(world).backups)
     request_backup(operator, "mine")
     operator.wait_until(lambda: operator.backup_status().get("lastManualSync") == "mine", within=400)
@@ -214,7 +214,7 @@ def test_quota_of_zero_pods_blocks_movers(operator: Operator) -> None:
 
 def test_mover_reads_a_copy_of_the_volume_and_cleans_up(operator: Operator, world: Simulation) -> None:
     """The app's own image has one client all the time."""
-    images = len(world.parts["ceph"].images)
+    images = len(world.ceph.images)
     request_backup(operator, "mine")
     max_clients = 0
 
@@ -226,7 +226,7 @@ def test_mover_reads_a_copy_of_the_volume_and_cleans_up(operator: Operator, worl
     operator.wait_until(ended, within=400)
     operator.wait(60)
     assert max_clients == 1
-    assert len(world.parts["ceph"].images) == images
+    assert len(world.ceph.images) == images
     for kind in ("Job", "VolumeSnapshot"):
         assert [obj["metadata"]["name"] for obj in operator.objects("source", kind, APP) if "src" in obj["metadata"]["name"]] == []
     assert [obj["metadata"]["name"] for obj in operator.objects("source", "PersistentVolumeClaim", APP)] == [APP]

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
@@ -80,7 +79,7 @@ def test_reclaim_policy_decides_whether_the_image_is_deleted(policy: str, kept: 
     operator.scale("source", 0)
     operator.delete("source", "PersistentVolumeClaim", APP)
     operator.wait(60)
-    assert (ceph(operator.world).images.get((image.pool, image.name)) is not None) is kept
+    assert (operator.world.ceph.images.get((image.pool, image.name)) is not None) is kept
     assert (operator.get("source", "PersistentVolume", name, "") is not None) is kept
 
 
@@ -136,7 +135,7 @@ def test_second_node_of_the_same_cluster_waits_for_the_volume(operator: Operator
     node = operator.pods("source")[0]["spec"]["nodeName"]
     other = next(candidate["metadata"]["name"] for candidate in operator.objects("source", "Node") if candidate["metadata"]["name"] != node)
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": APP}}]
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     spec = {"nodeSelector": {"kubernetes.io/hostname": other}, "containers": [{"name": "x", "image": image}], "volumes": volumes}
     operator.create("source", "Pod", "second", spec)
     operator.wait(120)
@@ -188,7 +187,7 @@ def test_disruption_budget_blocks_evictions_but_not_scaling(operator: Operator) 
 
 def test_stateful_set_keeps_the_claims_of_deleted_pods(operator: Operator, world: Simulation) -> None:
     """See facts/kubernetes#claims-of-a-statefulset."""
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     labels = {"app": "db"}
     claim_spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "ceph-block", "resources": {"requests": {"storage": "1Gi"}}}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "db", "image": image}]}}
@@ -203,7 +202,7 @@ def test_stateful_set_keeps_the_claims_of_deleted_pods(operator: Operator, world
 
 
 def test_pod_runs_on_the_node_that_its_affinity_requires(operator: Operator, world: Simulation) -> None:
-    image = next(iter(world.parts["environment"].images))
+    image = next(iter(world.environment.images))
     for node in [one["metadata"]["name"] for one in operator.objects("source", "Node")]:
         term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
         affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}

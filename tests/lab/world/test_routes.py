@@ -92,7 +92,7 @@ def test_http_request_to_the_tls_port_of_the_target_is_a_bad_request(operator: O
 
 def test_move_and_return_in_the_right_order_cause_no_outage(operator: Operator) -> None:
     """The route changes while both sides serve."""
-    users = operator.world.parts["environment"].users
+    users = operator.world.environment.users
     prepare(operator)
     operator.fence("target", APP, "1000000")
     operator.scale("target", APP, 1)
@@ -123,7 +123,7 @@ def test_move_and_return_in_the_right_order_cause_no_outage(operator: Operator) 
 
 def test_order_of_the_runbook_causes_an_outage(operator: Operator) -> None:
     """The runbook stops the source before it changes the route."""
-    users = operator.world.parts["environment"].users
+    users = operator.world.environment.users
     prepare(operator)
     operator.fence("target", APP, "1000000")
     operator.pause_sync("source", APP)

@@ -18,7 +18,7 @@ def test_initial_scenario_causes_no_outage(name: str, world_name: str) -> None:
     world = new_world(world_name, 3)
     scenarios.apply(world, name)
     assert {status["serves"] for status in users(world).values()} == {"source"}
-    assert all(world.parts["environment"].users.outages(app, world.started, world.now) == [] for app in users(world))
+    assert all(world.environment.users.outages(app, world.started, world.now) == [] for app in users(world))
 
 
 @pytest.mark.parametrize("name", ["secret-missing", "namespace-taken", "pause-not-tolerated", "ingress-shared", "target-not-paused"])

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.verdict.fingerprint import allowed, differences, fingerprint, normalized
 from portkey_migrate.lab.verdict.judge import double_effects, leftovers, verdict
 
@@ -51,7 +50,7 @@ def test_each_outage_is_compared_with_the_limit_separately(operator: Operator) -
     result = with_limit(60)
     assert result["reasons"] == []
     assert result["apps"][0]["outage_seconds"] > 60
-    longest = max(end - start for start, end in environment_of(operator.world).users.outages(APP, operator.world.started, operator.world.now))
+    longest = max(end - start for start, end in operator.world.environment.users.outages(APP, operator.world.started, operator.world.now))
     assert with_limit(30)["reasons"] == [f"the longest outage of {APP} took {longest:.1f} s (limit 30 s)"]
 
 

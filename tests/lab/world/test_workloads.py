@@ -114,7 +114,7 @@ def test_leases_are_computed_on_read_and_need_no_event(world: Simulation) -> Non
 
 def test_silent_node_renews_no_lease_and_becomes_unready(operator: Operator) -> None:
     """This takes about 50 s (facts/kubernetes#silent-nodes)."""
-    environment = operator.world.parts["environment"]
+    environment = operator.world.environment
     environment.silent_nodes["source", "metal0"] = operator.world.now
     operator.patch("source", "Node", "", "metal0", {"metadata": {"labels": {"seen": "yes"}}})
 

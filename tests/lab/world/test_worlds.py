@@ -26,7 +26,7 @@ def test_new_world_serves_its_users_and_a_copy_develops_equally(name: str) -> No
     assert world.now == world.started == START
     assert world.store.ledger == []
     for simulation in (world, copy):
-        list(simulation.parts["environment"].ingresses.values())[-1].is_down = True
+        list(simulation.environment.ingresses.values())[-1].is_down = True
         simulation.store.patch("source", "Deployment", *_first_deployment(simulation), {"spec": {"replicas": 3}}, INITIAL_WRITER)
         simulation.run_until(simulation.now + 300)
     assert fingerprint(world) == fingerprint(copy)
@@ -34,7 +34,7 @@ def test_new_world_serves_its_users_and_a_copy_develops_equally(name: str) -> No
 
 
 def _first_deployment(world: Any) -> tuple[str, str]:
-    app = next(iter(world.parts["environment"].facts["apps"]))
+    app = next(iter(world.environment.facts["apps"]))
     return app, app
 
 

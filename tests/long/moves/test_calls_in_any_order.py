@@ -9,7 +9,6 @@ from contextlib import ExitStack
 import pytest
 import yaml
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.network.users import Callers
 from portkey_migrate.lab.verdict.judge import leftovers
 from tests.long.moves.test_sharing import Operator
@@ -51,12 +50,12 @@ def commit(operator, app):
 
 def last_answers(world):
     """For each called app: the clusters that answer its callers now."""
-    users = environment_of(world).users
+    users = world.environment.users
     return {app: {users.series[client.name][-1].answered_by for client in users.callers_of(app)} - {"idle"} for app in APPS}
 
 
 def failures_outside_downtimes(world):
-    users = environment_of(world).users
+    users = world.environment.users
     for client in (client for client in users.clients.values() if isinstance(client, Callers)):
         downtimes = users.outages(client.folder, world.started, world.now) if client.folder == "notes" else ()
         for interval in users.series[client.name]:
@@ -127,6 +126,6 @@ def test_argo_cd_takes_a_stand_in_over_and_a_rollback_leaves_it(tmp_path):
         operator.migrate("rollback app beta --to planned")
         world = operator.world()
     assert (list(failures_outside_downtimes(world)), leftovers(world)) == ([], [])
-    assert {interval.answered_by for interval in environment_of(world).users.series["beta on target to alpha.alpha.svc.cluster.local:8080"]} == {
+    assert {interval.answered_by for interval in world.environment.users.series["beta on target to alpha.alpha.svc.cluster.local:8080"]} == {
         *("idle", "target", "source")
     }

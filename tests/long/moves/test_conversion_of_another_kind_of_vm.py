@@ -8,7 +8,6 @@ import yaml
 from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.pve.hosts import Task
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import update
 from portkey_migrate.lab.scenarios.changes import k3s_disk, vm_of
 from portkey_migrate.lab.worlds import catalog as worlds
@@ -22,10 +21,10 @@ def unusual_world():
     world = worlds.make("portkey-start", 1)
     vm = vm_of(world, "metal2")
     k3s_disk(world, "metal2").content.update(unit="k3s-server.service", firmware="uefi 1")
-    update(vm, pve(world).hosts[vm.node].storages, {"bios": "ovmf", "efidisk0": "local-lvm:1,efitype=4m,pre-enrolled-keys=1"}, (), "")
+    update(vm, world.pve.hosts[vm.node].storages, {"bios": "ovmf", "efidisk0": "local-lvm:1,efitype=4m,pre-enrolled-keys=1"}, (), "")
     vm.config |= vm.pending
     vm.pending.clear()
-    pve(world).tasks["console"] = Task("console", vm.node, 1, "vncproxy", str(vm.vmid), world.now)
+    world.pve.tasks["console"] = Task("console", vm.node, 1, "vncproxy", str(vm.vmid), world.now)
     by_hand = {"metadata": {"labels": {"example.com/rack": "top"}}, "spec": {"taints": [{"key": "slow", "effect": "PreferNoSchedule"}]}}
     world.store.patch("source", "Node", "", "metal2", by_hand, INITIAL_WRITER)
     return world

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.commands.rehearsal import processes
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.support.lab_operator import REPO, LabOperator, canary, lab_operator
@@ -78,18 +77,18 @@ def test_expired_snapshots_are_replaced(tmp_path: Path) -> None:
 
 def lock_vm_for_backup(world: Simulation) -> None:
     """The nightly backup locks VM 107 for an hour after the fifth snapshot."""
-    if sum(task.type == "qmsnapshot" for task in pve(world).tasks.values()) == 5:
-        pve(world).vms[107].lock = "backup"
+    if sum(task.type == "qmsnapshot" for task in world.pve.tasks.values()) == 5:
+        world.pve.vms[107].lock = "backup"
         world.schedule(world.now + 3600.0, end_backup, world, 107)
 
 
 def end_backup(world: Simulation, vm: int) -> None:
-    pve(world).vms[vm].lock = ""
+    world.pve.vms[vm].lock = ""
 
 
 def world_with_backup() -> Simulation:
     world = worlds.make("portkey", 1)
-    pve(world).after_snapshot.append((lock_vm_for_backup, ()))
+    world.pve.after_snapshot.append((lock_vm_for_backup, ()))
     return world
 
 

@@ -145,7 +145,7 @@ def test_rollback_after_an_update_needs_more_than_yes(lab: Callable[..., LabOper
 
     def declining(name: str, seed: int) -> Any:
         world = make(name, seed)
-        world.parts["operator"].confirms_typed = False
+        world.operator.confirms_typed = False
         return world
 
     monkeypatch.setattr(worlds, "make", declining)

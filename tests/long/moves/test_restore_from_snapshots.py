@@ -9,8 +9,6 @@ import pytest
 
 from portkey_migrate.commands.rehearsal import processes, repeated_advance, run, subjects
 from portkey_migrate.lab import copies
-from portkey_migrate.lab.environment import environment_of
-from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.storage.records import minus, union
 from portkey_migrate.lab.verdict import data_audit
@@ -99,9 +97,9 @@ def assert_k3s_serves(operator, world, announced):
     """All apps are back, and have lost the writes between the announced time and their last answer before the restore, and no others."""
     assert {*operator.states().values()} <= {"planned", "k3s", "absent", "todo", "pending"}
     assert operator.apps_down() == []
-    assert control_planes(world).accepts_writes("source")
-    assert {machine.running for machine in world.parts["machines"].machines.values()} == {"k3s"}
-    assert control_planes(world).servers["source"] == {*world.parts["machines"].machines}
+    assert world.control_planes.accepts_writes("source")
+    assert {machine.running for machine in world.machines.machines.values()} == {"k3s"}
+    assert world.control_planes.servers["source"] == {*world.machines.machines}
     assert {app: seen["serves"] for app, seen in users(world).items()} == dict.fromkeys(announced, "source")
     assert [name for name in operator.lab.ask("verdict", request={"apps": []})["leftovers"] if name.startswith("source/")] == []
     stopped = next(line["t"] for line in world.store.ledger if line["verb"] == "qmrollback")
@@ -112,7 +110,7 @@ def assert_k3s_serves(operator, world, announced):
             assert lost == (), app
             continue
         since = datetime.strptime(re.search(r"since \w+ (.*?) UTC", text)[1], "%Y-%m-%d %H:%M:%S").replace(tzinfo=UTC).timestamp()
-        clients = environment_of(world).users
+        clients = world.environment.users
         # A snapshot has the content of some moment within its task.
         at_most, at_least = (
             union(*(clients.records_of(client.name, start, stopped) for client in clients.clients_of(app) if client.writes))
@@ -124,7 +122,7 @@ def assert_k3s_serves(operator, world, announced):
 
 def switch_k3s_off(world):
     for name in ("metal0", "metal1"):
-        world.parts["machines"].power_off(name, clean=False)
+        world.machines.power_off(name, clean=False)
 
 
 @pytest.mark.parametrize("phase", MIDDLES)
@@ -136,7 +134,7 @@ def test_k3s_serves_again_and_only_the_announced_writes_are_lost(middles, phase,
 
 
 def test_talos_that_runs_again_stops_a_continued_restore(middles, tmp_path, monkeypatch):
-    monkeypatch.setattr(scenarios, "apply", lambda world, _name, machine: world.parts["machines"].power_on(machine))
+    monkeypatch.setattr(scenarios, "apply", lambda world, _name, machine: world.machines.power_on(machine))
     with operator_in(middles, "1-bootstrap-talos", tmp_path) as operator:
         operator.kill(*RESTORE, when=lambda: "status/start" in operator.lab.ask("points")[-1]["what"])
         operator.lab.ask("scenario", name="power-on", app="metal2")
@@ -190,7 +188,7 @@ def test_nothing_is_stopped_without_a_complete_set_or_the_name_of_the_plan(tmp_p
     ids=["no-snapshot", "no-stop"],
 )
 def test_machine_that_cannot_be_restored_or_stopped_refuses_the_restore(middles, tmp_path, fault, refusal):
-    with operator_in(middles, "0-ready", tmp_path, lambda world: fault(world.parts["pve"])) as operator:
+    with operator_in(middles, "0-ready", tmp_path, lambda world: fault(world.pve)) as operator:
         result = operator.run_command(*RESTORE)
         assert (result.code, refusal in result.err) == (3, True), result
         assert not any(line["verb"] == "qmrollback" for line in operator.lab.ask("ledger"))
@@ -199,7 +197,7 @@ def test_machine_that_cannot_be_restored_or_stopped_refuses_the_restore(middles,
 
 def test_later_snapshots_on_zfs_refuse_the_restore_before_any_vm_stops(tmp_path, monkeypatch):
     def add_snapshots_on(world, _name, storage_type):
-        pve = world.parts["pve"]
+        pve = world.pve
         for vm in (pve.vms[106], pve.vms[107]):
             ours = next(snapshot for snapshot in vm.snapshots if snapshot.name.startswith("pm-"))
             vm.snapshots = [ours, ours._replace(name="nightly", snaptime=ours.snaptime + 1, parent=ours.name)]

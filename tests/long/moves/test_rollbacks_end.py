@@ -13,7 +13,6 @@ from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.machines import nodes
-from portkey_migrate.lab.machines.etcd import control_planes
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.scenarios.traffic import target_ingress_down
 from portkey_migrate.moves import registry
@@ -40,13 +39,13 @@ def switch_off(world, app, what):
     for node in every if what == "talos" else {pod["spec"]["nodeName"] for pod in world.store.list("target", "Pod", app)}:
         nodes.stop_containers(world, "target", node)
     if what == "talos":
-        control_planes(world).servers["target"] = set()
-        control_planes(world).update("target", planned=True)
+        world.control_planes.servers["target"] = set()
+        world.control_planes.update("target", planned=True)
 
 
 def switch_on(world, _app):
-    control_planes(world).servers.pop("target", None)
-    control_planes(world).update("target")
+    world.control_planes.servers.pop("target", None)
+    world.control_planes.update("target")
     for node in world.store.list("target", "Node"):
         nodes.start_kubelet(world, "target", node["metadata"]["name"])
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -32,8 +33,8 @@ APPS = "apps:\n  alpha: { method: stateless }\n"
 PHASE = "goal: The new cluster exists\ndo:\n  - task: bootstrap-etcd\n  - { app: alpha, to: prepared }\n"
 
 
-def run_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    result = world.parts["talosctl"](argv, 0.0, stdin)
+def run_talosctl(talosctl: Talosctl, world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
+    result = talosctl(argv, 0.0, stdin)
     return {"code": result.code, "stdout": result.stdout, "stderr": result.stderr, "takes": 0.1}
 
 
@@ -43,8 +44,8 @@ def make_world() -> Simulation:
     config = yaml.safe_load(kubeconfig(world))
     config["contexts"] = [{"name": "admin@two-apps", "context": {"cluster": "target", "user": "target"}}]
     machine = Machine("bc:24:11:00:00:01", name="new0", role="controlplane")
-    world.parts["talosctl"] = Talosctl({"10.0.0.13": machine}, kubeconfig=yaml.safe_dump(config))
-    world.commands["talosctl"] = run_talosctl
+    talosctl = Talosctl({"10.0.0.13": machine}, kubeconfig=yaml.safe_dump(config))
+    world.commands["talosctl"] = partial(run_talosctl, talosctl)
     return world
 
 

@@ -11,7 +11,6 @@ from portkey_migrate.data import backups
 from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.scenarios.backups import start_backup
 from portkey_migrate.lab.storage.records import count
-from portkey_migrate.lab.storage.restic import volsync
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 from tests.long.mutation.lab_run import APP, LabRun
@@ -33,7 +32,7 @@ def start_scheduled_backup(world: Simulation, app: str) -> None:
 
 def empty_source_directory(world: Simulation, app: str) -> None:
     """From now on, backups find an empty directory. The last scheduled one was complete."""
-    volsync(world).empty.add(f"source/{app}/{app}")
+    world.volsync.empty.add(f"source/{app}/{app}")
 
 
 # ---- mutations ----

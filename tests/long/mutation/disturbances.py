@@ -5,14 +5,12 @@ They use the lab's call hooks and events, as its scenarios do, so that they are 
 
 from __future__ import annotations
 
-from portkey_migrate.lab.environment import environment_of
 from portkey_migrate.lab.faults import CallHook, add_hook, after_scaling
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER
 from portkey_migrate.lab.latency import RANGES
 from portkey_migrate.lab.scenarios.changes import OTHER_CLIENT, OTHER_CLIENT_ADDRESS, volumes
 from portkey_migrate.lab.scenarios.storage import mount_elsewhere
 from portkey_migrate.lab.scenarios.writers import start_jobs
-from portkey_migrate.lab.storage.ceph import ceph
 from portkey_migrate.lab.storage.volumes import image_of
 from portkey_migrate.lab.world import Simulation
 
@@ -23,11 +21,11 @@ def _close_image(world: Simulation, app: str) -> None:
     for volume in volumes(world, "source", app):
         image = image_of(world, volume)
         if image is not None:
-            ceph(world).unmap_image(world, OTHER_CLIENT, image)
+            world.ceph.unmap_image(world, OTHER_CLIENT, image)
 
 
 def _end_pod(world: Simulation, cluster: str, app: str) -> None:
-    environment_of(world).broken_apps.pop((cluster, app), None)
+    world.environment.broken_apps.pop((cluster, app), None)
 
 
 # ---- Argo CD waits between two self-heals, so it heals a scaled Deployment long after the checks of the move ----
@@ -85,7 +83,7 @@ def target_pod_ends_after_80_s(world: Simulation, app: str) -> None:
 
 
 def _prevent_end(world: Simulation, cluster: str, app: str, seconds: float = 0.0) -> None:
-    environment_of(world).broken_apps[cluster, app] = "never-ends"
+    world.environment.broken_apps[cluster, app] = "never-ends"
     if seconds:
         world.schedule(world.now + seconds, _end_pod, world, cluster, app)
 
@@ -106,7 +104,7 @@ def _write(world: Simulation, app: str, seconds: float) -> None:
     for volume in volumes(world, "source", app):
         image = image_of(world, volume)
         if image is not None:
-            ceph(world).map_image(world, OTHER_CLIENT, OTHER_CLIENT_ADDRESS, image)
+            world.ceph.map_image(world, OTHER_CLIENT, OTHER_CLIENT_ADDRESS, image)
     world.schedule(world.now + seconds, _close_image, world, app)
 
 

@@ -16,7 +16,6 @@ from portkey_migrate.data import writers
 from portkey_migrate.data.copy import copies
 from portkey_migrate.data.copy import steps as copy_steps
 from portkey_migrate.data.databases import servers
-from portkey_migrate.lab.commands.in_containers import LAST_DUMPS
 from portkey_migrate.lab.verdict import data_audit
 from tests.long.mutation import disturbances
 from tests.long.mutation.lab_run import LabRun, RunResult
@@ -28,7 +27,7 @@ COPY = LabRun("app/notes", world="attic", written_plan=True, to="protected")
 
 def incomplete_dumps(result: RunResult) -> int:
     """1 if the app has moved although the last dump of its database was cut off."""
-    return int(result.app["state"] == "protected" and result.world.parts[LAST_DUMPS][result.app["name"]])
+    return int(result.app["state"] == "protected" and result.world.environment.last_dump_is_cut_off[result.app["name"]])
 
 
 ON_BOTH = Metric("both_clusters_seconds", "s", lambda result: result.app["both_clusters_seconds"])

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from portkey_migrate.lab.network.connections import CIRCLES
 from tests.long.mutation.lab_run import LabRun
 from tests.long.mutation.mutation import DOWN, Metric, Mutation, change_recipe, change_rollback, without
 
-CAN_CIRCLE = Metric("circles", "Services", lambda result: len(result.world.parts.get(CIRCLES, ())))
+CAN_CIRCLE = Metric("circles", "Services", lambda result: len(result.world.environment.relay_circles))
 
 MUTATIONS = [
     Mutation(

@@ -16,7 +16,7 @@ import pytest
 
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.lab.api.message import Request
-from portkey_migrate.lab.pve.server import Pve, pve
+from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.systems.proxmox.api import Proxmox
 from tests.support.lab_worlds import new_world
@@ -61,7 +61,7 @@ class Host:
 
     @property
     def pve(self) -> Pve:
-        return pve(self.world)
+        return self.world.pve
 
     def now(self) -> datetime:
         return datetime.fromtimestamp(self.world.now, tz=UTC)

@@ -13,7 +13,6 @@ from portkey_migrate.core import steps
 from portkey_migrate.core.errors import Blocked, Usage
 from portkey_migrate.core.model import Change, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult
-from portkey_migrate.lab.pve.server import pve
 from portkey_migrate.lab.pve.vms import Snapshot
 from portkey_migrate.machines.proxmox.snapshots import VM_SNAPSHOTS_TASK, DropOldSnapshot, VmSnapshot
 from portkey_migrate.moves import methods, registry, stored_items
@@ -27,7 +26,7 @@ def add_snapshots(lab: PlannedWorld, *vms: int, name: str = "pm-1a2b-4", age: fl
     """Add a snapshot to each VM."""
     for vm in vms:
         snapshot = Snapshot(name, "", int(lab.world.now - age), "", vmstate=False)
-        pve(lab.world).vms[vm].snapshots.append(snapshot)
+        lab.world.pve.vms[vm].snapshots.append(snapshot)
 
 
 def run_checks(lab: PlannedWorld) -> dict[str, CheckResult]:
@@ -56,7 +55,7 @@ def test_vm_without_a_snapshot_is_named_with_the_command(portkey: PlannedWorld) 
 
 def test_storage_without_snapshots_is_a_warning(portkey: PlannedWorld) -> None:
     """The task takes none there, so the check could never pass."""
-    for host in pve(portkey.world).hosts.values():
+    for host in portkey.world.pve.hosts.values():
         host.storages["local-lvm"].type = "lvm"
     result = registry.check_by_id("vm-snapshot-exists").run(portkey.context())
     assert (result.verdict, "metal2 (VM 104)" in result.message, result.fix.split()[0]) == ("warn", True, "vzdump")
@@ -92,14 +91,14 @@ def test_snapshot_by_somebody_else_does_not_count(portkey: PlannedWorld) -> None
 
 def test_vm_that_does_not_exist_yet_needs_no_snapshot(portkey: PlannedWorld) -> None:
     """The plan contains a node that is added later."""
-    del pve(portkey.world).vms[114]
+    del portkey.world.pve.vms[114]
     add_snapshots(portkey, 104, 106, 107)
     assert run_checks(portkey)["vm-snapshot-exists"].values["value"] == 3
 
 
 def test_empty_list_of_vms_is_unknown(portkey: PlannedWorld) -> None:
     """The token may lack permissions."""
-    pve(portkey.world).vms.clear()
+    portkey.world.pve.vms.clear()
     assert verdicts(portkey) == ["unknown", "unknown"]
     with pytest.raises(Blocked, match="lists no VMs"):
         VmSnapshot(106).desired(Observation(None), portkey.context())

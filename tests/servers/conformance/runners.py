@@ -89,7 +89,7 @@ class Lab:
         self.watches: list[tuple[str, Watch]] = []
         self.controllers = [make("lab") for make in _CONTROLLERS] if script.controllers else []
         if self.controllers:
-            self.world.parts["ceph"] = Ceph()  # the binder reports deleted volumes to it; no volume here has an image
+            self.world.ceph = Ceph()  # the binder reports deleted volumes to it; no volume here has an image
             for controller in self.controllers:
                 self.world.add(controller)
 

@@ -14,6 +14,8 @@ MUTATING = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 _REVIEWS = ("selfsubjectaccessreviews", "selfsubjectrulesreviews")
 #: The namespace and the name of the Lease with which `migrate` holds a cluster.
 OWN_LEASE = ("kube-system", "portkey-migrate")
+#: Of a command: `code`, `stdout`, `stderr`, and the seconds that it `takes`.
+Result = dict[str, Any]
 
 
 @dataclass

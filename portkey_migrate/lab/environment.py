@@ -14,6 +14,7 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.api.rules import with_defaults, with_service_address
+from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.controllers.ingress import IngressController
@@ -21,7 +22,6 @@ if TYPE_CHECKING:
     from portkey_migrate.lab.network.users import Users
     from portkey_migrate.lab.world import Simulation
 
-Object = dict[str, Any]
 
 # ---- Git ----
 # The clusters' Git repository: the rendered manifests of each app at each revision.

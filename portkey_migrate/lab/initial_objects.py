@@ -5,18 +5,15 @@ from __future__ import annotations
 import base64
 import hashlib
 from collections.abc import Mapping
-from typing import Any
 
 import yaml
 
+from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.environment import with_server_defaults
-from portkey_migrate.lab.objects.store import Writer
+from portkey_migrate.lab.objects.store import Object, Writer
 from portkey_migrate.lab.storage.ceph import POOL
 from portkey_migrate.lab.storage.volumes import DRIVER
 from portkey_migrate.lab.world import Simulation
-
-Facts = Mapping[str, Any]
-Object = dict[str, Any]
 
 #: The actor of writes by the clusters' other users, who also created the initial objects.
 OTHER_USERS = "cluster-history"

@@ -14,11 +14,11 @@ from typing import Any
 
 import yaml
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, UsageError
 from portkey_migrate.lab.world import Simulation
 
-Result = dict[str, Any]
 _OPTIONS = {"inventory": VALUE, "limit": VALUE, "extra-vars": VALUE, "tags": VALUE, "check": FLAG, "diff": FLAG, "verbose": FLAG, "become": FLAG}
 _SHORT = {"i": "inventory", "l": "limit", "e": "extra-vars", "t": "tags", "C": "check", "D": "diff", "v": "verbose", "b": "become"}
 _COMMANDS = ("command", "ansible.builtin.command", "shell", "ansible.builtin.shell")

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import ansible, helm, kubectl, restic, talosctl
 from portkey_migrate.lab.world import Simulation
 
-Result = dict[str, Any]
 COMMANDS: dict[str, Callable[[Any, Sequence[str], str], Result]] = {
     "kubectl": kubectl.kubectl,
     "helm": helm.helm,

@@ -16,9 +16,8 @@ from portkey_migrate.lab.api.message import Request, Response
 from portkey_migrate.lab.api.rights import ADMIN, User
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
-
-Object = dict[str, Any]
 
 # ---- arguments ----
 # Parses a command line as programs in Go do (`pflag`), and reads the files that it names.

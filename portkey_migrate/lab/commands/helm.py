@@ -9,8 +9,8 @@ import json
 from collections.abc import Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
-from typing import Any
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import charts
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.charts import Chart, HelmError
@@ -20,7 +20,6 @@ from portkey_migrate.lab.objects.store import NotFoundError, Object, Writer
 from portkey_migrate.lab.platform import releases
 from portkey_migrate.lab.world import Simulation
 
-Result = dict[str, Any]
 BY = Writer("helm")
 _COMMON = {"kube-context": VALUE, "kubeconfig": VALUE, "namespace": VALUE, "debug": FLAG}
 _OPTIONS: dict[str, dict[str, str]] = {

@@ -12,16 +12,14 @@ from datetime import UTC, datetime
 from typing import Any
 
 from portkey_migrate.lab.app_facts import part_of
+from portkey_migrate.lab.calls import Result
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.volumes import claims, image_of, uses_its_volumes, volume_of
 from portkey_migrate.lab.world import Simulation
-
-Object = dict[str, Any]
 
 # ---- databases ----
 # The programs of database servers, as `kubectl exec` runs them in a container: dumps, and queries for versions and numbers of rows.
 # A script is recognised by the name of its program. Each write of a user adds a row to the first table that the world's file lists in `rows`.
-
-Result = dict[str, Any]
 
 
 def act(world: Simulation, cluster: str, pod: Object, container: Object, action: str) -> Result:

@@ -14,14 +14,15 @@ from typing import Any
 import yaml
 
 from portkey_migrate.lab.api.selectors import Selection
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import charts, in_containers
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of, path_of
-from portkey_migrate.lab.controllers.controller import Object, is_ready
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
 
-Result = dict[str, Any]
 _COMMON = {"context": VALUE, "kubeconfig": VALUE, "namespace": VALUE, "request-timeout": VALUE}
 _SELECT = {"selector": VALUE, "all-namespaces": FLAG, "field-selector": VALUE}
 _OPTIONS: dict[str, dict[str, str]] = {

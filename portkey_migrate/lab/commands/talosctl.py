@@ -14,14 +14,16 @@ from typing import Any
 
 import yaml
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError
-from portkey_migrate.lab.commands.talosctl_files import Command, Generator, Object, Result, TalosError, rpc_error
+from portkey_migrate.lab.commands.talosctl_files import Command, Generator, TalosError, rpc_error
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.machine import Machine
 from portkey_migrate.lab.machines.talos import VERSION, Running
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
 
 # ---- commands ----

@@ -8,23 +8,20 @@ from __future__ import annotations
 import base64
 import os
 from pathlib import Path
-from typing import Any
 
 import yaml
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.initial_objects import pem
 from portkey_migrate.lab.machines import talos_config
 from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Config, ConfigError
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
-
-Object = dict[str, Any]
 
 # ---- arguments and files ----
 # What all commands of `talosctl` share: their arguments, and files on the operator's machine.
-
-Result = dict[str, Any]
 
 
 class TalosError(Exception):

@@ -9,7 +9,8 @@ import hashlib
 import math
 from collections.abc import Iterable
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, items_at, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, items_at, key_of, new_or_old
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.volumes import DRIVER, claims, image_of, volume_of, volume_users
 from portkey_migrate.lab.world import Simulation
 

@@ -14,8 +14,8 @@ from typing import cast
 
 from portkey_migrate.lab.api.admission import pod_refusal
 from portkey_migrate.lab.api.fields import amount
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old
-from portkey_migrate.lab.objects.store import Writer
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old
+from portkey_migrate.lab.objects.store import Object, Writer
 from portkey_migrate.lab.storage.ceph import POOL
 from portkey_migrate.lab.storage.folders import Folder, place
 from portkey_migrate.lab.storage.records import Records

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import quota_names, used_amounts
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, labels_match, new_or_old, owner_name
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, labels_match, new_or_old, owner_name
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
 
 # ---- disruption budgets ----

@@ -10,12 +10,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Writer
+from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, Writer
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
-Object = dict[str, Any]
 Key = tuple[str, ...]
 
 

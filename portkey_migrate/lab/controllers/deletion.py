@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, items_at, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, items_at, new_or_old
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
 
 #: Seconds until a Namespace is handled again. Measured: a simple one was gone after 5.1 s, one with a finalizer 4.1 s after that was removed

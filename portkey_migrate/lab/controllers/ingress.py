@@ -13,7 +13,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, items_at, key_of, labels_match, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of, labels_match, new_or_old
+from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

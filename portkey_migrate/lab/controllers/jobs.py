@@ -13,9 +13,9 @@ from cronsim import CronSim
 
 from portkey_migrate.lab.api.admission import next_pod, refusal
 from portkey_migrate.lab.controllers import secrets
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, ended, is_active, is_ready, key_of, new_or_old, owner_name
+from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, key_of, new_or_old, owner_name
 from portkey_migrate.lab.gitops.argocd_sync import TRACKING
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.world import Simulation
 
 # ---- schedules ----

@@ -12,20 +12,10 @@ from collections.abc import Iterable
 from portkey_migrate.lab.app_facts import is_relay, part_of
 from portkey_migrate.lab.controllers.attachments import attachment_name, is_in_use, next_report
 from portkey_migrate.lab.controllers.binder import claims_that_wait, select_node
-from portkey_migrate.lab.controllers.controller import (
-    Controller,
-    Key,
-    Object,
-    is_active,
-    is_ready,
-    key_of,
-    new_or_old,
-    owner_name,
-    updated_conditions,
-)
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.nodes import nodes_that_fit
 from portkey_migrate.lab.network.connections import reaches_entrance
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, volume_users, written_folders

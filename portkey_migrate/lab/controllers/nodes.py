@@ -15,8 +15,8 @@ from decimal import Decimal
 from typing import Any
 
 from portkey_migrate.lab.api.fields import amount
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.world import Simulation
 
 # ---- Nodes and Leases ----

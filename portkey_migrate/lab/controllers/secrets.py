@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old, updated_conditions
 from portkey_migrate.lab.initial_objects import make, secret_value
 from portkey_migrate.lab.network.traffic import request
-from portkey_migrate.lab.objects.store import Writer, timestamp
+from portkey_migrate.lab.objects.store import Object, Writer, timestamp
 from portkey_migrate.lab.world import Simulation
 
 # ---- External Secrets ----

@@ -14,8 +14,9 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.controllers.controller import Key, Object, is_active, items_at
+from portkey_migrate.lab.controllers.controller import Key, is_active, items_at
 from portkey_migrate.lab.controllers.ingress import SERVICE, Configuration, IngressController, Location
+from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

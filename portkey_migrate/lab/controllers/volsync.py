@@ -16,9 +16,9 @@ from datetime import datetime
 
 from portkey_migrate.lab.api.admission import start_refusal
 from portkey_migrate.lab.controllers import jobs
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, new_or_old, owner_reference, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old, owner_reference, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
-from portkey_migrate.lab.objects.store import Writer, timestamp
+from portkey_migrate.lab.objects.store import Object, Writer, timestamp
 from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.storage.restic import Backup
 from portkey_migrate.lab.storage.volumes import image_of, volume_of

@@ -12,19 +12,9 @@ from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import next_pod, pod_refusal, refusal
 from portkey_migrate.lab.api.fields import with_pod_defaults
-from portkey_migrate.lab.controllers.controller import (
-    Controller,
-    Key,
-    Object,
-    is_active,
-    is_ready,
-    key_of,
-    new_or_old,
-    owner_name,
-    updated_conditions,
-)
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.world import Simulation
 
 # ---- Deployments ----

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, new_or_old, owner_name, owner_reference
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, new_or_old, owner_name, owner_reference
 from portkey_migrate.lab.gitops.argocd_sync import (
     FINALIZER,
     NAMESPACE,
@@ -24,7 +24,7 @@ from portkey_migrate.lab.gitops.argocd_sync import (
     overall_health,
     select_resources,
 )
-from portkey_migrate.lab.objects.store import merge_patch, timestamp
+from portkey_migrate.lab.objects.store import Object, merge_patch, timestamp
 from portkey_migrate.lab.world import Simulation
 
 # ---- Applications ----

@@ -12,9 +12,8 @@ from typing import Any, NamedTuple
 from portkey_migrate.lab.controllers.controller import Controller, is_active
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
-
-Object = dict[str, Any]
 
 NAMESPACE = "argocd"
 TRACKING = "argocd.argoproj.io/tracking-id"

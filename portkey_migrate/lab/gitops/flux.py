@@ -13,11 +13,11 @@ from typing import Any, NamedTuple, cast
 from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.rules import validate, with_defaults
 from portkey_migrate.lab.api.updates import field_paths
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import overlay
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.platform import releases
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_manifests import by_helm, manifests

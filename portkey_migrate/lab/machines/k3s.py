@@ -26,11 +26,11 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, key_of, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, updated_conditions
 from portkey_migrate.lab.machines.etcd import NOT_FOUND, TIMED_OUT, Cluster, EtcdError, Member
 from portkey_migrate.lab.machines.machine import Disk, Machine, Machines
 from portkey_migrate.lab.machines.nodes import register, start_kubelet, stop_kubelet
-from portkey_migrate.lab.objects.store import Writer, timestamp
+from portkey_migrate.lab.objects.store import Object, Writer, timestamp
 from portkey_migrate.lab.storage.folders import Folder
 from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.world import Simulation

@@ -16,8 +16,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.machines.k3s import CLUSTER, NAME
-from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, Result, System
+from portkey_migrate.lab.machines.machine import Disk, Machine, Machines, System
 from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.world import Simulation

@@ -11,12 +11,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from portkey_migrate.lab.calls import Result
+
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
 ISO = "iso"  # the name of the system that runs when a machine boots from the Talos ISO
-#: The result of a command: code, stdout, stderr, and the seconds that it takes.
-Result = dict[str, Any]
 
 
 @dataclass

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
-Object = dict[str, Any]
+from portkey_migrate.lab.objects.store import Object
 
 CONTROL_PLANE, WORKER = "controlplane", "worker"
 _MACHINE_KEYS = frozenset({

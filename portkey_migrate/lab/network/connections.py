@@ -15,8 +15,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.lab.app_facts import RELAY, is_relay, part_of
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, items_at, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of, new_or_old
 from portkey_migrate.lab.controllers.ingress import SERVICE, service_backends
+from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

@@ -11,8 +11,9 @@ import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, new_or_old
 from portkey_migrate.lab.controllers.ingress import settings_of
+from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation

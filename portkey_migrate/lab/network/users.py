@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.app_facts import APP, CONTROLLER, is_relay
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_ready, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_ready, new_or_old
 from portkey_migrate.lab.network.connections import backends_of, call, needed_listeners
 from portkey_migrate.lab.network.traffic import request
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.records import Records, union
 from portkey_migrate.lab.storage.volumes import written_data
 

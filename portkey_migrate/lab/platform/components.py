@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, new_or_old
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
 from portkey_migrate.lab.controllers.volsync import VolSync
@@ -24,7 +24,7 @@ from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
 from portkey_migrate.lab.initial_objects import create_missing, secret_value, workload_spec
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import Writer
+from portkey_migrate.lab.objects.store import Object, Writer
 from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.storage.volumes import DRIVER

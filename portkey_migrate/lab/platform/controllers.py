@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING
 from portkey_migrate.lab.controllers.controller import (
     Controller,
     Key,
-    Object,
     ended,
     is_active,
     is_ready,
@@ -29,7 +28,7 @@ from portkey_migrate.lab.controllers.controller import (
 )
 from portkey_migrate.lab.controllers.secrets import ExternalSecrets
 from portkey_migrate.lab.initial_objects import certificate, secret_value
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.volumes import claims, image_of, node_ip, volume_of
 

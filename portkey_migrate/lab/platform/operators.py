@@ -9,9 +9,10 @@ import hashlib
 from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import refusal
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import contains, overlay
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
 
 

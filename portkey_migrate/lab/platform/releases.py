@@ -10,11 +10,10 @@ import gzip
 import json
 from collections.abc import Iterable
 from datetime import UTC, datetime
-from typing import Any
 
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Object
 
-Object = dict[str, Any]
 TYPE = "helm.sh/release.v1"
 _LAB = "lab"  # the chart as this lab understands it
 

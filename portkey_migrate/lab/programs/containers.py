@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, Object, ended, exit_state, is_active, key_of, new_or_old
-from portkey_migrate.lab.objects.store import timestamp
+from portkey_migrate.lab.controllers.controller import Controller, Key, ended, exit_state, is_active, key_of, new_or_old
+from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.programs.program import Exit, Program, words_of
 from portkey_migrate.lab.programs.restic import Restic
 from portkey_migrate.lab.programs.volume_copy import VolumeCopy

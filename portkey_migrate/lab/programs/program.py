@@ -6,12 +6,13 @@ A program is recognised by its name among the words of a container's command: `p
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+
+from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
-Object = dict[str, Any]
 #: The kubelet needs the names without the programs, which `PROGRAMS` in `containers.py` lists.
 NAMES = frozenset({"pull_only", "restic", "volume_copy"})
 

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.programs.program import Exit, Object, Program
+from portkey_migrate.lab.objects.store import Object, timestamp
+from portkey_migrate.lab.programs.program import Exit, Program
 from portkey_migrate.lab.storage import volumes
 from portkey_migrate.lab.storage.exports import Repository, ResticError, Snapshot, find
 

@@ -18,7 +18,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.controller import items_at
 from portkey_migrate.lab.network.connections import connect
-from portkey_migrate.lab.programs.program import Exit, Object, Program
+from portkey_migrate.lab.objects.store import Object
+from portkey_migrate.lab.programs.program import Exit, Program
 from portkey_migrate.lab.storage import volumes
 from portkey_migrate.lab.storage.records import Records
 from portkey_migrate.lab.storage.volumes import node_ip

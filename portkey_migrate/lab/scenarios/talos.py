@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
 TALOSCTL, _REAL = "talosctl", "talosctl without the scenario"
-Reply = dict[str, Any]
-Command = Callable[[Simulation, Sequence[str], str], Reply]
+Command = Callable[[Simulation, Sequence[str], str], Result]
 
 
 def replace_talosctl(world: Simulation, command: Command) -> None:
@@ -23,20 +23,20 @@ def replace_talosctl(world: Simulation, command: Command) -> None:
         world.commands[TALOSCTL] = command
 
 
-def real_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Reply:
+def real_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     return world.commands[_REAL](world, argv, stdin)
 
 
-def answering(word: str, answer: Reply, world: Simulation, argv: Sequence[str], stdin: str) -> Reply:
+def answering(word: str, answer: Result, world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     """A talosctl that gives a fixed answer to each command with this word."""
     return dict(answer) if word in argv else real_talosctl(world, argv, stdin)
 
 
-def failure(message: str) -> Reply:
+def failure(message: str) -> Result:
     return {"code": 1, "stdout": "", "stderr": f"{message}\n", "takes": 0.1}
 
 
-def reply(stdout: str) -> Reply:
+def reply(stdout: str) -> Result:
     return {"code": 0, "stdout": stdout, "stderr": "", "takes": 0.1}
 
 

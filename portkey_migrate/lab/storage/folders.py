@@ -10,13 +10,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.ceph import INITIAL_RECORDS, NodeKey, WritePeriod
 from portkey_migrate.lab.storage.records import Records, union
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
 
-Object = dict[str, Any]
 
 # ---- NFS ----
 # The folders on the NFS server, which both clusters can mount at any time. The server refuses nobody.

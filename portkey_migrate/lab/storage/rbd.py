@@ -14,13 +14,13 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
+from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError, parse
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.lab.storage.ceph import Image, Snapshot
 from portkey_migrate.lab.storage.records import count, minus
 from portkey_migrate.lab.world import Simulation
 
-Result = dict[str, Any]
 EPERM, ENOENT, EACCES, EEXIST, EINVAL = 1, 2, 13, 17, 22
 _HOUR = 3600.0
 _OPTIONS = {

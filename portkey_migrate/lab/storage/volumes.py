@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from portkey_migrate.lab import app_facts
-from portkey_migrate.lab.controllers.controller import Object, items_at
+from portkey_migrate.lab.controllers.controller import items_at
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.ceph import Image, NodeKey, WritePeriod
 from portkey_migrate.lab.storage.folders import place

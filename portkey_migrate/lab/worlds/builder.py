@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import hashlib
 import itertools
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from ipaddress import ip_network
-from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import Rule, User
+from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.commands import catalog as commands
 from portkey_migrate.lab.commands.catalog import COMMANDS
 from portkey_migrate.lab.controllers import secrets
@@ -38,7 +38,7 @@ from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns, Zone
 from portkey_migrate.lab.network.users import Callers, HostUsers, UserObserver, Users
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import merge_patch
+from portkey_migrate.lab.objects.store import Object, merge_patch
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.platform.components import start_argocd
 from portkey_migrate.lab.platform.controllers import Programs, ServiceAddresses
@@ -57,9 +57,6 @@ from portkey_migrate.lab.worlds.chart import render
 from portkey_migrate.lab.worlds.hardware import create_machines
 from portkey_migrate.lab.worlds.home_repository import repository
 from portkey_migrate.lab.worlds.homes import OF_HOMES
-
-Facts = Mapping[str, Any]
-Object = dict[str, Any]
 
 #: The numbers between the first writes of two clients of an app.
 _FIRST_WRITES = 10**9

@@ -12,8 +12,7 @@ from typing import Any
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.app_facts import CONTROLLER, Entrance, Facts, volumes
 from portkey_migrate.lab.objects.kinds import KINDS
-
-Object = dict[str, Any]
+from portkey_migrate.lab.objects.store import Object
 
 _INSTANCE = "app.kubernetes.io/instance"
 

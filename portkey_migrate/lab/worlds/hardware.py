@@ -7,6 +7,7 @@ import uuid
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.machines import k3s as k3s_system
 from portkey_migrate.lab.machines.etcd import Cluster, ControlPlanes
 from portkey_migrate.lab.machines.k3s import K3sServices
@@ -19,7 +20,6 @@ from portkey_migrate.lab.pve.server import Pve
 from portkey_migrate.lab.pve.vms import Snapshot, Storage, Vm, Volume, connect
 from portkey_migrate.lab.world import Simulation
 
-Facts = Mapping[str, Any]
 #: What a host or VM has unless the world's file says otherwise.
 _HOST = {"memory": 65536, "local-lvm": 400, "isos": ["talos-v1.12.3-nocloud-amd64.iso", "talos-v1.12.11-nocloud-amd64.iso"]}
 _DISK = 64  # GiB

@@ -14,13 +14,10 @@ Reproduces facts/traefik#entry-points and facts/simplifications#workloads.
 from __future__ import annotations
 
 import copy
-from collections.abc import Mapping
-from typing import Any
 
+from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.gitops.argocd_sync import OPTIONS
-
-Object = dict[str, Any]
-Facts = Mapping[str, Any]
+from portkey_migrate.lab.objects.store import Object
 
 
 def manifests(app: str, values: Facts, server: str = "") -> list[Object]:

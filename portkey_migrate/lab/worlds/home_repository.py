@@ -5,17 +5,16 @@ Reproduces facts/flux#suspending and facts/simplifications#flux.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
+from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.environment import Git
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import NAMESPACE
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.worlds.home_manifests import manifests
 
-Facts = Mapping[str, Any]
-Object = dict[str, Any]
 BRANCH = "main"
 FROM_GIT = ("argocd", "flux", "helm-release")  # values of `deployed`
 

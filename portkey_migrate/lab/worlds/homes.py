@@ -12,14 +12,15 @@ from __future__ import annotations
 import copy
 import hashlib
 import json
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import ADMINISTRATOR
+from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
-from portkey_migrate.lab.controllers.controller import Controller, Object
+from portkey_migrate.lab.controllers.controller import Controller
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
@@ -31,6 +32,7 @@ from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, cre
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
 from portkey_migrate.lab.machines.nodes import register
 from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.platform import releases
 from portkey_migrate.lab.platform.components import definition_of
 from portkey_migrate.lab.platform.controllers import MetalLB, ServiceLB
@@ -41,7 +43,6 @@ from portkey_migrate.lab.worlds.home_repository import FROM_GIT, application, bo
 # ---- products ----
 # The products of a cluster whose world's file lists them in `products`: their objects, custom resources and controllers.
 
-Facts = Mapping[str, Any]
 _SYSTEM = "kube-system"
 INGRESS_SERVICE = IngressController.service
 

@@ -17,11 +17,12 @@ import yaml
 from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import command_line as options
 from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Arguments, UsageError
-from portkey_migrate.lab.commands.talosctl_files import Command, Generator, TalosError, rpc_error
+from portkey_migrate.lab.commands.talosctl_files import FileCommands, TalosError, rpc_error
 from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
+from portkey_migrate.lab.machines.etcd import EtcdError
 from portkey_migrate.lab.machines.machine import Machine
-from portkey_migrate.lab.machines.talos import VERSION, Running
+from portkey_migrate.lab.machines.talos import VERSION, Cluster, Running
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
@@ -36,7 +37,7 @@ _STICK = "/dev/sdz"
 _LEAVE_INTERVAL, _LEAVE_TIMEOUT = 10.0, 300.0
 
 
-class Requests(Command):
+class _Command(FileCommands):
     def version_(self) -> Result:
         text = (
             f"\tTag:         {VERSION}\n\tSHA:         {hashlib.sha256(VERSION.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
@@ -213,10 +214,8 @@ class Requests(Command):
             raise TalosError("the lab changes no configuration of an installed machine: not built yet")
         if self.arguments.on("dry-run"):
             return {"stderr": "Dry run summary:\nNode is running in maintenance mode and does not have a config yet.\n"}
-        if self.talos.disk_named(self._machine(one), config.install_disk) is None:
-            one.stage = "maintenance"  # the installation fails, and the machine tries again for ever
-            return {}
-        self.talos.install(one, config)
+        if self.talos.disk_named(self._machine(one), config.install_disk) is not None:  # otherwise the machine tries again for ever
+            self.talos.install(one, config)
         return {}
 
     def patch_(self) -> Result:
@@ -299,8 +298,8 @@ class Requests(Command):
         node = self.arguments.get("nodes")
         return {"stdout": options.table([["NODE", "NAME"], [node, "."], [node, "member"]])}
 
-    def _etcd(self, api: str, prefix: str) -> tuple[Running, Any]:
-        """A control plane with its etcd. Raises the error of one that has none."""
+    def _etcd(self, api: str, prefix: str) -> tuple[Running, Cluster]:
+        """A control plane with its cluster. Raises the error of one that has no etcd."""
         one = self._control_plane(api, prefix)
         cluster, id_ = self.talos.cluster_of(one), self.talos.member_of(one)
         if cluster is None or id_ not in cluster.etcd.members or not self.talos.has_etcd_data(one):
@@ -308,14 +307,14 @@ class Requests(Command):
             raise TalosError(
                 prefix + rpc_error("DeadlineExceeded", f'latest balancer error: last connection error: connection error: desc = "{dial}"')
             )
-        return one, cluster.etcd
+        return one, cluster
 
     def etcd_members_(self) -> Result:
-        _, etcd = self._etcd("member list", "error getting members: ")
-        if not etcd.accepts_writes(self.world.now):
+        _, cluster = self._etcd("member list", "error getting members: ")
+        if not cluster.etcd.accepts_writes(self.world.now):
             raise TalosError("error getting members: " + rpc_error("Unavailable", "etcdserver: no leader"))
         node, rows = self.arguments.get("nodes"), [["NODE", "ID", "HOSTNAME", "PEER URLS", "CLIENT URLS", "LEARNER"]]
-        for one in sorted(etcd.members.values(), key=lambda member: member.id):
+        for one in sorted(cluster.etcd.members.values(), key=lambda member: member.id):
             client = one.address.replace(":2380", ":2379") if one.joined else ""
             rows.append([node, one.id, one.name if one.joined else "", one.address, client, str(one.learner).lower()])
         return {"stdout": options.table(rows)}
@@ -324,7 +323,7 @@ class Requests(Command):
         one, _ = self._etcd("etcd leave", "")
         try:
             self.talos.leave(one)
-        except Exception as error:  # noqa: BLE001 (the errors of etcd, whose module is loaded at run time)
+        except EtcdError as error:
             started = float(self.arguments.get(STARTED) or self.world.now)
             if "unhealthy cluster" in str(error) and self.world.now < started + _LEAVE_TIMEOUT:
                 own = ["talosctl", "etcd", "leave", *(f"--{name}={values[-1]}" for name, values in self.arguments.options.items() if name != STARTED)]
@@ -333,20 +332,18 @@ class Requests(Command):
         return {}
 
     def etcd_remove_member_(self) -> Result:
-        _, etcd = self._etcd("etcd remove member", "")
+        _, cluster = self._etcd("etcd remove member", "")
         id_ = next(iter(self.arguments.words), "")
-        if id_ not in etcd.members:
+        if id_ not in cluster.etcd.members:
             raise TalosError(rpc_error("NotFound", "etcdserver: member not found"))
         try:
-            etcd.remove(self.world.now, id_)
-        except Exception as error:  # noqa: BLE001 (as above)
+            cluster.etcd.remove(self.world.now, id_)
+        except EtcdError as error:
             raise TalosError(rpc_error("Unknown", f"failed to remove member: {error}")) from None
         return {}
 
     def etcd_snapshot_(self) -> Result:
-        one, _ = self._etcd("etcd snapshot", "error reading file: ")
-        cluster = self.talos.cluster_of(one)
-        assert cluster is not None  # noqa: S101 (`_etcd` has found it)
+        _, cluster = self._etcd("etcd snapshot", "error reading file: ")
         path, revision = next(iter(self.arguments.words), ""), self.world.store.versions[cluster.name]
         keys = sum(len(objects) for objects in self.world.store.objects[cluster.name].values())
         content = f"etcd snapshot of {cluster.name} at revision {revision}\n".encode().ljust(512 * max(1, keys), b"\0")
@@ -396,10 +393,6 @@ _SHORT = {"n": "nodes", "e": "endpoints", "i": "insecure", "o": "output", "f": "
 _CHANGING = ("apply-config", "patch", "bootstrap", "etcd leave", "etcd remove-member")
 
 
-class _Command(Generator, Requests):
-    """All commands."""
-
-
 def changes(argv: Sequence[str]) -> bool:
     return "--dry-run" not in argv and _name(list(argv[1:])) in _CHANGING
 
@@ -423,9 +416,5 @@ def talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
 def _parse(name: str, argv: Sequence[str]) -> Arguments:
     if name not in _OPTIONS:
         raise UsageError(f'unknown command "{name}" for "talosctl"')
-    return options.parse(argv[1 + len(name.split()) :], _OPTIONS[name], _short(name))
-
-
-def _short(name: str) -> dict[str, str]:
-    """The letters of one command; `-o` means `--output-file` for `gen secrets`."""
-    return {**_SHORT, "o": "output-file"} if name == "gen secrets" else _SHORT
+    short = {**_SHORT, "o": "output-file"} if name == "gen secrets" else _SHORT
+    return options.parse(argv[1 + len(name.split()) :], _OPTIONS[name], short)

@@ -20,8 +20,7 @@ from portkey_migrate.lab.machines.talos_config import CONTROL_PLANE, WORKER, Con
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
 
-# ---- arguments and files ----
-# What all commands of `talosctl` share: their arguments, and files on the operator's machine.
+_TALOSCONFIG = "talosconfig"
 
 
 class TalosError(Exception):
@@ -32,7 +31,7 @@ def rpc_error(code: str, description: str) -> str:
     return f"rpc error: code = {code} desc = {description}"
 
 
-class Command:
+class FileCommands:
     """One run of `talosctl`. A method for each command returns what differs from a success without output."""
 
     def __init__(self, world: Simulation, arguments: Arguments, stdin: str) -> None:
@@ -58,14 +57,8 @@ class Command:
             raise TalosError(f"open {path}: {(error.strerror or '').lower()}") from None
         return {}
 
+    # ---- `gen secrets`, `gen config` and `validate` ----
 
-# ---- commands ----
-# `talosctl gen secrets | gen config | validate`: they need no machine.
-
-_TALOSCONFIG = "talosconfig"
-
-
-class Generator(Command):
     def gen_secrets_(self) -> Result:
         return self._output(self.arguments.get("output-file", "secrets.yaml"), yaml.safe_dump(self._secrets("secrets"), sort_keys=False), 0o600)
 

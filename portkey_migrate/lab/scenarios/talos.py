@@ -3,33 +3,20 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
 from portkey_migrate.lab.calls import Result
+from portkey_migrate.lab.commands.talosctl import talosctl
 from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
-TALOSCTL, _REAL = "talosctl", "talosctl without the scenario"
-Command = Callable[[Simulation, Sequence[str], str], Result]
-
-
-def replace_talosctl(world: Simulation, command: Command) -> None:
-    """Runs `command` instead of `talosctl`. It must not be a closure, because the simulation is pickled."""
-    if TALOSCTL in world.commands:
-        world.commands.setdefault(_REAL, world.commands[TALOSCTL])
-        world.commands[TALOSCTL] = command
-
-
-def real_talosctl(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
-    return world.commands[_REAL](world, argv, stdin)
-
 
 def answering(word: str, answer: Result, world: Simulation, argv: Sequence[str], stdin: str) -> Result:
     """A talosctl that gives a fixed answer to each command with this word."""
-    return dict(answer) if word in argv else real_talosctl(world, argv, stdin)
+    return dict(answer) if word in argv else talosctl(world, argv, stdin)
 
 
 def failure(message: str) -> Result:
@@ -73,7 +60,7 @@ def installer_missing(world: Simulation, _node: str) -> None:
 
 
 def talosctl_on_aws(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    found = real_talosctl(world, argv, stdin)
+    found = talosctl(world, argv, stdin)
     return {**found, "stdout": found["stdout"].replace('"nocloud"', '"aws"').replace('"metal"', '"aws"')} if "platformmetadata" in argv else found
 
 
@@ -83,7 +70,7 @@ def installer_of_another_platform(world: Simulation, _node: str) -> None:
 
     Machines were started from an image for another platform than the one of the plan's installer (facts/talos#platforms).
     """
-    replace_talosctl(world, talosctl_on_aws)
+    world.commands["talosctl"] = talosctl_on_aws
 
 
 @scenario(subject="node")
@@ -104,14 +91,14 @@ def machine_of_another_node(world: Simulation, _node: str) -> None:
 
     Another machine has the address of the node, for example because its lease has ended (facts/talos#the-right-machine).
     """
-    replace_talosctl(world, partial(answering, "links", reply(json.dumps(OTHER_CARD))))
+    world.commands["talosctl"] = partial(answering, "links", reply(json.dumps(OTHER_CARD)))
 
 
 OTHER_DISKS = [{"metadata": {"id": name}, "spec": {"dev_path": f"/dev/{name}", "size": 53687091200}} for name in ("sdx", "sdy")]
 
 
 def talosctl_with_other_disks(world: Simulation, argv: Sequence[str], stdin: str) -> dict[str, Any]:
-    found = real_talosctl(world, argv, stdin)
+    found = talosctl(world, argv, stdin)
     return {**found, "stdout": "".join(map(json.dumps, OTHER_DISKS))} if "disks" in argv and not found["code"] else found
 
 
@@ -121,7 +108,7 @@ def machine_with_two_disks(world: Simulation, _node: str) -> None:
 
     Talos finds another disk than the one that was chosen for it (facts/talos#the-right-disk).
     """
-    replace_talosctl(world, talosctl_with_other_disks)
+    world.commands["talosctl"] = talosctl_with_other_disks
 
 
 @scenario(subject="node", after="installed", passes=True)
@@ -142,7 +129,7 @@ def talos_configuration_invalid(world: Simulation, _node: str) -> None:
 
     A patch of the operator has a key that Talos does not know (facts/talos#machine-configuration).
     """
-    replace_talosctl(world, partial(answering, "validate", failure("unknown keys found during decoding: machine: {instal: {}}")))
+    world.commands["talosctl"] = partial(answering, "validate", failure("unknown keys found during decoding: machine: {instal: {}}"))
 
 
 @scenario(subject="node")
@@ -160,7 +147,8 @@ def talos_member_down(world: Simulation, _node: str) -> None:
 
     See facts/etcd#two-members.
     """
-    replace_talosctl(world, partial(answering, "members", failure("error getting members: rpc error: code = Unavailable desc = connection refused")))
+    message = "error getting members: rpc error: code = Unavailable desc = connection refused"
+    world.commands["talosctl"] = partial(answering, "members", failure(message))
 
 
 @scenario(subject="node", after="joined", then="rollback")
@@ -181,7 +169,7 @@ def talos_not_installed(world: Simulation, _node: str) -> None:
 
     The machine starts from the ISO again after the installation (facts/talos#stages-of-a-machine).
     """
-    replace_talosctl(world, partial(answering, "systemdisk", reply("")))
+    world.commands["talosctl"] = partial(answering, "systemdisk", reply(""))
 
 
 @scenario(passes=True)
@@ -206,4 +194,4 @@ def talosctl_of_another_version(world: Simulation, _node: str) -> None:
 
     The operator's talosctl is newer than the machines (facts/talos#talosctl-has-the-version-of-the-machines).
     """
-    replace_talosctl(world, partial(answering, "version", reply("Client:\n\tTag:         v1.14.0\n\tSHA:         0000000\n")))
+    world.commands["talosctl"] = partial(answering, "version", reply("Client:\n\tTag:         v1.14.0\n\tSHA:         0000000\n"))

@@ -107,6 +107,10 @@ class Environment:
     playbooks_match_nothing: bool = False
     helm_is_killed: bool = False  # the next upgrade is killed after it has begun
 
+    def add_image(self, image: str) -> str:
+        """Puts an image into the registry, unless it is there. Returns its digest."""
+        return self.images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+
     def runs_containers(self, cluster: str, node: str) -> bool:
         """Whether the processes on a node run: it is neither frozen nor off."""
         return (cluster, node) not in self.silent_nodes or self.stopped_nodes.get((cluster, node)) == "kubelet"

@@ -35,10 +35,9 @@ from portkey_migrate.lab.programs.containers import Containers
 from portkey_migrate.lab.world import Simulation
 
 #: The controllers of Kubernetes itself.
-CORE = (
+KUBERNETES = (
     Namespaces, GarbageCollector, Protection, Deployments, ReplicaSets, StatefulSets, DaemonSets, CronJobs, Jobs, DisruptionBudgets, Quotas, Binder,
-    Attachments, Kubelets, VolumeReports, EndpointSlices, NodeLifecycle, ExternalDns, UserObserver, Definitions,
-    NodeNetwork, Components, Programs, Containers, RelayWatcher,
+    Attachments, Kubelets, VolumeReports, EndpointSlices, NodeLifecycle,
 )  # fmt: skip
 _NETWORK_MISSING = (
     "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: "
@@ -50,10 +49,6 @@ KUBELET = Writer("kubelet")
 def is_later(cluster_facts: Mapping[str, Any]) -> bool:
     """Whether the cluster does not exist at first. In the world's file: `starts: bootstrap`."""
     return bool(cluster_facts.get("starts") == "bootstrap")
-
-
-def exists(world: Simulation, cluster: str) -> bool:
-    return cluster in world.tokens
 
 
 def prepare(world: Simulation, cluster: str, version: str) -> None:
@@ -70,7 +65,7 @@ def create(world: Simulation, cluster: str, authority: str) -> None:
     world.tokens[cluster] = {token(world, cluster): ADMINISTRATOR}
     for name in ("default", "kube-system", "kube-public", LEASES):
         make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}}, Writer("kube-apiserver"))
-    for kind in CORE:
+    for kind in (*KUBERNETES, ExternalDns, UserObserver, Definitions, NodeNetwork, Components, Programs, Containers, RelayWatcher):
         world.add(kind(cluster))
 
 

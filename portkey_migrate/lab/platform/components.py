@@ -8,7 +8,6 @@ facts/platform-components#custom-resource-definitions, facts/platform-components
 
 from __future__ import annotations
 
-import hashlib
 import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -298,7 +297,7 @@ def manifests(world: Simulation, component: Component, release: Release) -> list
 def _workload(world: Simulation, workload: Workload, release: Release) -> Object:
     name = workload.name.format(name=release.full_name, release=release.name)
     image = f"registry.lab/{workload.name.format(name=release.chart, release=release.chart)}:{release.version.lstrip('v')}"
-    world.environment.images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+    world.environment.add_image(image)
     labels = {"app.kubernetes.io/name": name, **(dict([workload.label]) if workload.label else {})}
     pod: Object = {"containers": [{"name": name, "image": image}]}
     if workload.host:

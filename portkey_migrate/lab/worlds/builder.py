@@ -13,23 +13,25 @@ from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.commands import catalog as commands
 from portkey_migrate.lab.commands.catalog import COMMANDS
 from portkey_migrate.lab.controllers import secrets
-from portkey_migrate.lab.controllers.attachments import Attachments, VolumeReports
-from portkey_migrate.lab.controllers.binder import Binder
-from portkey_migrate.lab.controllers.budgets import DisruptionBudgets, Quotas
-from portkey_migrate.lab.controllers.deletion import GarbageCollector, Namespaces, Protection
-from portkey_migrate.lab.controllers.ingress import NAME, EndpointSlices, IngressController
+from portkey_migrate.lab.controllers.ingress import NAME, IngressController
 from portkey_migrate.lab.controllers.ingress import NAMESPACE as INGRESS
-from portkey_migrate.lab.controllers.jobs import CronJobs, Jobs
-from portkey_migrate.lab.controllers.kubelet import Kubelets
 from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
-from portkey_migrate.lab.controllers.nodes import Leases, NodeLifecycle
+from portkey_migrate.lab.controllers.nodes import Leases
 from portkey_migrate.lab.controllers.secrets import ExternalSecrets
 from portkey_migrate.lab.controllers.volsync import VolSync
-from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
 from portkey_migrate.lab.environment import Dns, Environment, Git
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
-from portkey_migrate.lab.initial_objects import INITIAL_WRITER, certificate, create_platform_secrets, create_storage, make, secret_value, token
+from portkey_migrate.lab.initial_objects import (
+    INITIAL_WRITER,
+    certificate,
+    create_platform_secrets,
+    create_storage,
+    make,
+    secret_value,
+    token,
+    workload_spec,
+)
 from portkey_migrate.lab.machines import machine
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
 from portkey_migrate.lab.machines.k3s import EtcdMembers
@@ -63,42 +65,8 @@ _FIRST_WRITES = 10**9
 #: The clusters run for this long before the first command, so that all of it has settled.
 SETTLE_SECONDS = 7 * 3600.0
 REPOSITORY = "https://git.lab/portkey/cluster.git"
-CONTROLLERS = (
-    Namespaces,
-    GarbageCollector,
-    Protection,
-    Deployments,
-    ReplicaSets,
-    StatefulSets,
-    DaemonSets,
-    CronJobs,
-    Jobs,
-    DisruptionBudgets,
-    Quotas,
-    Binder,
-    Attachments,
-    Kubelets,
-    VolumeReports,
-    EndpointSlices,
-    NodeLifecycle,
-    ExternalSecrets,
-    VolSync,
-    Applications,
-    ApplicationSets,
-    ServiceAddresses,
-    MariaDBs,
-    PrometheusOperator,
-    RunnerSets,
-    ExternalDns,
-    UserObserver,
-    RelayWatcher,
-    Containers,
-    Programs,
-)
-#: Those of components that only the portkey cluster has.
-_OF_PORTKEY = frozenset(
-    {ExternalSecrets, VolSync, Applications, ApplicationSets, ServiceAddresses, MariaDBs, PrometheusOperator, RunnerSets, ExternalDns}
-)
+#: The controllers of components that only the portkey cluster has.
+_OF_PORTKEY = (ExternalSecrets, VolSync, Applications, ApplicationSets, ServiceAddresses, MariaDBs, PrometheusOperator, RunnerSets, ExternalDns)
 _LISTS_EVERYTHING = Rule(("list",), ("*",), ("*",))  # only on K3s
 _READ = ("get", "list", "watch")
 #: The role of `migrate`: what `migrate roles` prints for the shipped plan, for both clusters together (tests/commands/cli/test_roles.py).
@@ -161,7 +129,7 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     world.canary = "canary-" + hashlib.sha256(f"{facts['name']}:{seed}".encode()).hexdigest()[:24]
     users = Users(facts, _clients(facts), START)
     environment = world.environment = Environment(dict(facts), users, Git(), dict(facts["images"]), Dns(dict(facts["dns"])))
-    environment.git = _git(facts, environment.images)
+    environment.git = _git(facts, environment)
     operator = facts.get("operator", {})
     world.operator = ScriptedAnswers(operator.get("approves", True), operator.get("types", True), dict(operator.get("tells", {})))
     world.ceph, world.nfs, world.folders = Ceph(), Nfs(), Folders()
@@ -180,10 +148,10 @@ def build_world(facts: Facts, seed: int) -> Simulation:
         world.store.add_cluster(cluster)
         world.hosts[f"{cluster}.lab"] = cluster
         world.releases[cluster] = cluster_facts["version"]
+        others = (UserObserver, RelayWatcher, Containers, Programs, *([EtcdMembers] if cluster == K3S_CLUSTER else []))
         if "products" in cluster_facts:
             world.store.needs_definitions.add(cluster)
-            kinds = (*CONTROLLERS, *([EtcdMembers] if cluster == K3S_CLUSTER else []))
-            homes.create_cluster(world, cluster, cluster_facts, [kind(cluster) for kind in kinds if kind not in _OF_PORTKEY])
+            homes.create_cluster(world, cluster, cluster_facts, [kind(cluster) for kind in (*clusters.KUBERNETES, *others)])
             continue
         world.store.missing_groups[cluster] = OF_HOMES
         rules = tuple(rule for rule in _RULES if cluster == "source" or rule != _LISTS_EVERYTHING)
@@ -194,7 +162,7 @@ def build_world(facts: Facts, seed: int) -> Simulation:
         if cluster == "source":
             for app, values in facts["apps"].items():
                 _create_objects_outside_git(world, cluster, app, values)
-        for kind in (*CONTROLLERS, *([EtcdMembers] if cluster == K3S_CLUSTER else [])):
+        for kind in (*clusters.KUBERNETES, *_OF_PORTKEY, *others):
             world.add(kind(cluster))
         environment.ingresses[cluster] = ingress = IngressController(cluster)
         world.add(ingress)
@@ -243,7 +211,7 @@ def _clusters_that_exist(world: Simulation, facts: Facts) -> Iterator[tuple[str,
             yield cluster, cluster_facts
 
 
-def _git(facts: Facts, images: dict[str, str]) -> Git:
+def _git(facts: Facts, environment: Environment) -> Git:
     """The rendered folders of each revision. With `pinned`, all images are given by their digests, and every node has pulled them."""
     if "products" in facts["clusters"]["source"]:
         return repository(facts)
@@ -251,7 +219,7 @@ def _git(facts: Facts, images: dict[str, str]) -> Git:
     def pinned(image: str) -> str:
         if not facts.get("pinned") or "@" in image:
             return image
-        return f"{image}@{images.setdefault(image, 'sha256:' + hashlib.sha256(image.encode()).hexdigest())}"
+        return f"{image}@{environment.add_image(image)}"
 
     return Git(
         {
@@ -275,9 +243,8 @@ def _create_base_objects(world: Simulation, cluster: str, cluster_facts: Facts) 
     for name, daemonset in cluster_facts.get("daemonsets", {}).items():
         labels, image = {"app.kubernetes.io/name": name}, daemonset["image"]
         metadata = {"name": name, "namespace": "kube-system", "labels": labels, "annotations": daemonset.get("annotations", {})}
-        world.environment.images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
-        template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": name, "image": image}]}}
-        spec = {"selector": {"matchLabels": labels}, "template": template}
+        world.environment.add_image(image)
+        spec = workload_spec(labels, {"containers": [{"name": name, "image": image}]})
         make(world, cluster, {"kind": "DaemonSet", "metadata": metadata, "spec": spec})
     # The range from which Cilium gives addresses, on K3s too.
     pool = {"blocks": [{"cidr": str(ip_network(f"{cluster_facts['ingress']}/27", strict=False))}]}
@@ -295,13 +262,11 @@ def external_dns(world: Simulation, cluster: str, owner: str, name: str = "exter
     """The Deployment of external-dns, in a namespace of its name, with the cluster's own flags."""
     make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}})
     image = "registry.k8s.io/external-dns/external-dns:v0.20.0"
-    images_known = world.environment.images
-    images_known.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+    world.environment.add_image(image)
     args = ["--source=ingress", "--provider=cloudflare", "--registry=txt", f"--txt-owner-id={owner}", "--policy=upsert-only", "--interval=5m"]
     args.append("--annotation-filter=external-dns.alpha.kubernetes.io/exclude notin (true)")
     labels = {"app.kubernetes.io/name": name}
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": name, "image": image, "args": args}]}}
-    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+    spec = workload_spec(labels, {"containers": [{"name": name, "image": image, "args": args}]}, replicas=1)
     make(world, cluster, {"kind": "Deployment", "metadata": {"name": name, "namespace": name, "labels": labels}, "spec": spec})
 
 
@@ -332,7 +297,7 @@ def _deploy_apps(world: Simulation, facts: Facts) -> None:
         for _, manifests in sorted(world.environment.git.revisions.get(cluster_facts.get("applied"), {}).items()):
             for manifest in manifests:
                 make(world, cluster, manifest)
-    with_argocd = {cluster: one for cluster, one in facts["clusters"].items() if one.get("argocd") and clusters.exists(world, cluster)}
+    with_argocd = {cluster: one for cluster, one in facts["clusters"].items() if one.get("argocd") and not clusters.is_later(one)}
     for when, cluster in sorted((_sync_start(world, cluster_facts), cluster) for cluster, cluster_facts in with_argocd.items()):
         world.run_until(when)
         _create_applicationset(world, cluster, with_argocd[cluster]["argocd"], facts["apps"])
@@ -386,7 +351,7 @@ def _create_applicationset(world: Simulation, cluster: str, argocd_facts: Facts,
 def _run_dry_syncs(world: Simulation, with_argocd: Facts) -> None:
     """A dry run of each app has left its result in operationState."""
     for cluster, cluster_facts in with_argocd.items():
-        if not cluster_facts["argocd"].get("tried") or not clusters.exists(world, cluster):
+        if not cluster_facts["argocd"].get("tried"):
             continue
         world.run_until(world.now + 60)
         for app in world.store.list(cluster, "Application", ARGOCD):

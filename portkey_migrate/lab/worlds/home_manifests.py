@@ -17,6 +17,7 @@ import copy
 
 from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.gitops.argocd_sync import OPTIONS
+from portkey_migrate.lab.initial_objects import workload_spec
 from portkey_migrate.lab.objects.store import Object
 
 
@@ -50,12 +51,8 @@ def manifests(app: str, values: Facts, server: str = "") -> list[Object]:
                 source = {"persistentVolumeClaim": {"claimName": claim}}
             container.setdefault("volumeMounts", []).append({"name": name, "mountPath": facts["mount"]})
             pod.setdefault("volumes", []).append({"name": name, **source})
-    workload: Object = {
-        "replicas": values.get("replicas", 1),
-        **({"strategy": {"type": values["strategy"]}} if values.get("strategy") else {}),
-        "selector": {"matchLabels": labels},
-        "template": {"metadata": {"labels": labels}, "spec": pod},
-    }
+    strategy = {"strategy": {"type": values["strategy"]}} if values.get("strategy") else {}
+    workload = workload_spec(labels, pod, replicas=values.get("replicas", 1), **strategy)
     out.append({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {**metadata, "labels": labels}, "spec": workload})
     ports = [{"name": "http", "port": 80, "targetPort": "http", "protocol": "TCP"}]
     out.append({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"selector": labels, "ports": ports}})

@@ -10,7 +10,6 @@ facts/talos#pod-security, facts/simplifications#platform-components, facts/platf
 from __future__ import annotations
 
 import copy
-import hashlib
 import json
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -44,7 +43,6 @@ from portkey_migrate.lab.worlds.home_repository import FROM_GIT, application, bo
 # The products of a cluster whose world's file lists them in `products`: their objects, custom resources and controllers.
 
 _SYSTEM = "kube-system"
-INGRESS_SERVICE = IngressController.service
 
 
 @dataclass(frozen=True)
@@ -117,7 +115,7 @@ def _local_path(facts: Facts) -> Iterable[Object]:
 
 
 def _ingress_nginx(_: Facts) -> Iterable[Object]:
-    namespace, name = INGRESS_SERVICE
+    namespace, name = IngressController.service
     yield {"kind": "Namespace", "metadata": {"name": namespace}}
     yield _program(name, "registry.k8s.io/ingress-nginx/controller:v1.13.3", namespace)
     ports = [{"name": port, "port": number, "targetPort": port, "protocol": "TCP"} for port, number in (("http", 80), ("https", 443))]
@@ -172,7 +170,6 @@ OF_HOMES = frozenset(KINDS[kind].group for name, product in PRODUCTS.items() if 
 
 def install_products(world: Simulation, cluster: str, facts: Facts) -> list[Controller]:
     """Creates the objects of all products, and returns their controllers."""
-    environment = world.environment
     if "talos" in facts["products"]:
         world.store.pod_security[cluster] = "baseline"
     controllers: list[Controller] = []
@@ -182,8 +179,7 @@ def install_products(world: Simulation, cluster: str, facts: Facts) -> list[Cont
             make(world, cluster, definition_of(kind))
         for obj in product.objects(facts):
             for container in obj.get("spec", {}).get("template", {}).get("spec", {}).get("containers", ()):
-                image = container["image"]
-                environment.images.setdefault(image, "sha256:" + hashlib.sha256(image.encode()).hexdigest())
+                world.environment.add_image(container["image"])
             make(world, cluster, obj)
         controllers += [controller_type(cluster) for controller_type in product.controllers]
     return controllers
@@ -207,11 +203,10 @@ def create_cluster(world: Simulation, cluster: str, cluster_facts: Facts, common
         make(world, cluster, {"kind": "Namespace", "metadata": {"name": name}})
     create_nodes(world, cluster, cluster_facts)
     create_storage(world, cluster, cluster_facts)
-    environment = world.environment
     for controller in (*common, *install_products(world, cluster, cluster_facts)):
         world.add(controller)
         if isinstance(controller, IngressController):
-            environment.ingresses[cluster] = controller
+            world.environment.ingresses[cluster] = controller
 
 
 def deploy(world: Simulation, facts: Facts) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal
 
+from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.app_facts import RELAY
 from portkey_migrate.lab.controllers.controller import is_active, is_ready, owner_name
 from portkey_migrate.lab.objects.store import Writer
@@ -99,12 +100,8 @@ class Conflict(Fault):
     counts = "mutating"
 
     def on_sent(self, world: Simulation, call: Call) -> None:
-        world.schedule_error(
-            call,
-            409,
-            "Conflict",
-            "Operation cannot be fulfilled: the object has been modified; please apply your changes to the latest version and try again",
-        )
+        message = "Operation cannot be fulfilled: the object has been modified; please apply your changes to the latest version and try again"
+        world.schedule_error(call, Refused(409, "Conflict", message))
 
 
 @fault
@@ -121,7 +118,7 @@ class ServerError(Fault):
             self.on_effect(world, call)
 
     def on_effect(self, world: Simulation, call: Call) -> None:
-        world.schedule_error(call, 500, "InternalError", "etcdserver: request timed out")
+        world.schedule_error(call, Refused(500, "InternalError", "etcdserver: request timed out"))
 
 
 @fault

@@ -12,6 +12,8 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
+from portkey_migrate.lab.api.lists import Watch
+from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.controllers.controller import Controller
@@ -183,12 +185,7 @@ class Simulation:
 
     def _on_change(self, cluster: str, kind: str, namespace: str, name: str, old: Any, new: Any) -> None:
         for call in self.calls.values():
-            if (
-                call.watching
-                and hasattr(call.response, "take_events")
-                and not call.note.get("due")
-                and call.response.concerns(cluster, kind, namespace)
-            ):
+            if isinstance(call.response, Watch) and not call.note.get("due") and call.response.concerns(cluster, kind, namespace):
                 call.note["due"] = True
                 self.schedule(self.now + self.latency("watch-line"), self.send_watch_events, call.id)
         for controller in self.controllers.values():
@@ -268,9 +265,9 @@ class Simulation:
             return
         self.schedule(self.now + takes + self.latency("api-reply"), self.send_reply, call.id)
 
-    def schedule_error(self, call: Call, status: int, reason: str, message: str) -> None:
+    def schedule_error(self, call: Call, refusal: Refused) -> None:
         """Replies with an error in place of the API. The fault decides whether the request also takes effect."""
-        call.note["refused"] = {"status": status, "reason": reason, "message": message}
+        call.note["refused"] = refusal.response
         self.schedule(self.now + self.latency("api-write"), self.send_reply, call.id)
 
     def schedule_disconnect(self, call: Call) -> None:
@@ -283,7 +280,7 @@ class Simulation:
             return
         if self.link is not None:
             self.link.deliver_reply(call)
-        if "refused" in call.note or not hasattr(call.response, "take_events"):
+        if "refused" in call.note or not isinstance(call.response, Watch):
             self.calls.pop(id_, None)
             return
         call.note["open"] = True
@@ -321,7 +318,7 @@ class Simulation:
     def send_watch_events(self, id_: int) -> None:
         """Sends new events to an open watch. Some objects change only with time (a Lease), so this also runs without a write."""
         call = self.calls.get(id_)
-        if call is None or not hasattr(call.response, "take_events"):
+        if call is None or not isinstance(call.response, Watch):
             return
         call.note["due"] = False
         if "open" not in call.note:
@@ -344,7 +341,7 @@ class Simulation:
 
     def end_watch(self, id_: int) -> None:
         call = self.calls.pop(id_, None)
-        if call is not None and self.link is not None and hasattr(call.response, "take_events"):
+        if call is not None and self.link is not None and isinstance(call.response, Watch):
             self.link.deliver_events(call, call.response.take_events(), ended=True)
 
     # ---- sessions ----

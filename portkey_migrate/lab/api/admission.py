@@ -123,12 +123,6 @@ def policy_refusal(store: Store, cluster: str, pod: Object) -> str:
     return ""
 
 
-def refuse_by_policy(store: Store, cluster: str, pod: Object) -> None:
-    """Raises the 403 of a validation with the reason `Forbidden`."""
-    if refusal := policy_refusal(store, cluster, pod):
-        raise forbidden(KINDS["Pod"], pod["metadata"].get("name", ""), refusal, [{"message": refusal}])
-
-
 def _selects(selection: Object, namespace: Object, pod: Object) -> bool:
     rules = selection.get("resourceRules")
     is_for_pods = not rules or any(all({value, "*"} & set(rule[key]) for key, value in _NEW_POD.items()) for rule in rules)
@@ -163,13 +157,6 @@ def pod_refusal(store: Store, cluster: str, namespace: str, spec: Object) -> str
         return ""
     violations = ", ".join(_violations(spec))
     return f'violates PodSecurity "{level}:latest": {violations}' if violations else ""
-
-
-def refuse_pod(store: Store, cluster: str, pod: Object) -> None:
-    """Raises the 403 for a Pod that its Namespace does not accept."""
-    refusal = pod_refusal(store, cluster, pod["metadata"]["namespace"], pod["spec"])
-    if refusal:
-        raise forbidden(KINDS["Pod"], pod["metadata"].get("name", ""), refusal)
 
 
 def _violations(spec: Object) -> Iterator[str]:
@@ -247,10 +234,15 @@ def quota_refusal(store: Store, cluster: str, kind: str, obj: Object) -> str:
     return ""
 
 
-def refuse_over_quota(store: Store, cluster: str, kind: str, obj: Object) -> None:
-    """Raises the 403."""
-    if refusal := quota_refusal(store, cluster, kind, obj):
-        raise forbidden(KINDS[kind], obj["metadata"].get("name", ""), refusal)
+def admit(store: Store, cluster: str, kind: str, obj: Object) -> None:
+    """Raises the 403 of Pod Security, of a policy or of a quota, in the server's order."""
+    name = obj["metadata"]["name"]
+    if kind == "Pod" and (reason := pod_refusal(store, cluster, obj["metadata"]["namespace"], obj["spec"])):
+        raise forbidden(KINDS[kind], name, reason)
+    if kind == "Pod" and (reason := policy_refusal(store, cluster, obj)):
+        raise forbidden(KINDS[kind], name, reason, [{"message": reason}])
+    if reason := quota_refusal(store, cluster, kind, obj):
+        raise forbidden(KINDS[kind], name, reason)
 
 
 # ---- Pods of controllers ----

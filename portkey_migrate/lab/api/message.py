@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from portkey_migrate.lab.api.rights import AccessRequest, User
+from portkey_migrate.lab.api.rights import User
 from portkey_migrate.lab.objects.kinds import SERVED, Kind
 from portkey_migrate.lab.objects.store import Object, Store
 
@@ -249,7 +249,3 @@ def verb_of(request: Request, target: Target) -> str:
     if request.method == "DELETE":
         return "delete" if target.name else "deletecollection"
     return {"POST": "create", "PUT": "update", "PATCH": "patch"}.get(request.method, request.method.lower())
-
-
-def access_request(verb: str, target: Target) -> AccessRequest:
-    return AccessRequest(verb, target.group, target.resource, target.namespace, target.name, target.subresource)

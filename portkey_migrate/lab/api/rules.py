@@ -1,4 +1,4 @@
-"""Defaults (`with_defaults`) and validation (`validation_errors`) of each kind.
+"""Defaults (`with_defaults`) and validation (`validate`) of each kind.
 
 Custom resources have neither, except for what was measured (Argo CD's operation). Objects of a world's file go through `with_defaults` too, so that
 they look as if they had been posted.
@@ -354,15 +354,10 @@ _VALIDATORS: dict[str, Callable[[Object, Object | None], list[Cause]]] = {
 }
 
 
-def validation_errors(kind: Kind, obj: Object, old: Object | None) -> list[Cause]:
-    """Everything that is wrong with the new object. `old` is the current one."""
-    out = metadata_errors(kind.kind, obj)
-    judge = _VALIDATORS.get(kind.kind)
-    return out if judge is None else out + judge(obj, old)
-
-
 def validate(kind: Kind, obj: Object, old: Object | None, more: Sequence[Cause] = ()) -> None:
-    """Raises a 422 with all of them."""
-    causes = [*more, *validation_errors(kind, obj, old)]
+    """Raises a 422 with everything that is wrong with the new object. `old` is the current one."""
+    causes = [*more, *metadata_errors(kind.kind, obj)]
+    if kind.kind in _VALIDATORS:
+        causes += _VALIDATORS[kind.kind](obj, old)
     if causes:
         raise invalid(kind.kind, kind.group, obj["metadata"].get("name", ""), causes)

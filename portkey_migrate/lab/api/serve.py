@@ -100,7 +100,7 @@ def _check_permission(user: rights.User, verb: str, target: Target) -> None:
     """RBAC is checked before the kind's existence (measured), so the message does not need the kind."""
     if target.resource in ("selfsubjectaccessreviews", "selfsubjectrulesreviews") and user.is_authenticated:
         return
-    access = message.access_request(verb, target)
+    access = rights.AccessRequest(verb, target.group, target.resource, target.namespace, target.name, target.subresource)
     if user.is_allowed(access):
         return
     kind = Kind("", target.group, target.version, target.resource)

@@ -12,7 +12,7 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate.lab.api.admission import mark_evicted, refuse_by_policy, refuse_eviction, refuse_over_quota, refuse_pod
+from portkey_migrate.lab.api.admission import admit, mark_evicted, refuse_eviction
 from portkey_migrate.lab.api.message import (
     ApiBackend,
     Refused,
@@ -69,11 +69,8 @@ class Call:
     def store(self) -> Store:
         return self.world.store
 
-    def find(self) -> Object | None:
-        return self.store.get(self.cluster, self.kind.kind, self.namespace, self.target.name)
-
     def existing(self) -> Object:
-        obj = self.find()
+        obj = self.store.get(self.cluster, self.kind.kind, self.namespace, self.target.name)
         if obj is None:
             raise not_found(self.kind, self.target.name)
         return obj
@@ -166,12 +163,9 @@ def create(call: Call) -> Response:
     obj = with_initial_status(kind.kind, with_defaults(kind.kind, obj), call.store.clock.now)
     _check_namespace(call, metadata.get("name", ""))
     validate(kind, obj, None)
-    if kind.kind == "Pod":
-        refuse_pod(call.store, call.cluster, obj)
-        refuse_by_policy(call.store, call.cluster, obj)
     if kind.kind == "PersistentVolumeClaim":
         obj = _with_default_class(call, obj)
-    refuse_over_quota(call.store, call.cluster, kind.kind, obj)
+    admit(call.store, call.cluster, kind.kind, obj)
     obj = with_service_address(call.store, call.cluster, kind.kind, obj)
     try:
         created = call.store.create(call.cluster, kind.kind, obj, call.by, dry=call.dry)
@@ -214,7 +208,7 @@ def update(call: Call) -> Response:
         raise bad_request(f"the namespace of the object ({metadata.get('namespace')}) does not match the namespace on the URL ({call.namespace})")
     old = call.existing()
     if scale:
-        return _write(call, old, with_replicas(old, body), metadata, as_scale=True)
+        return _write(call, old, with_replicas(old, body), metadata)
     new = with_defaults(kind.kind, body, new=False)
     if kind.kind == "Service" and not new["spec"].get("clusterIP") and new["spec"]["type"] != "ExternalName":
         new = {**new, "spec": {**new["spec"], **{key: old["spec"][key] for key in ("clusterIP", "clusterIPs") if key in old["spec"]}}}
@@ -227,7 +221,7 @@ def patch(call: Call) -> Response:
     old = call.existing()
     if call.target.subresource == "scale":
         scale = apply_patch(call.kind, scale_of(old), content_type, call.request.body)
-        return _write(call, old, with_replicas(old, scale), scale["metadata"], as_scale=True)
+        return _write(call, old, with_replicas(old, scale), scale["metadata"])
     new = apply_patch(call.kind, old, content_type, call.request.body)
     metadata = new.get("metadata") or {}
     if metadata.get("name") != call.target.name:
@@ -242,9 +236,9 @@ def patch(call: Call) -> Response:
     return _write(call, old, desired, metadata)
 
 
-def _write(call: Call, old: Object, new: Object, metadata: Object, *, as_scale: bool = False) -> Response:
+def _write(call: Call, old: Object, new: Object, metadata: Object) -> Response:
     """The common part of PUT and PATCH: preconditions, allowed fields, validation and the write."""
-    kind, name = call.kind, call.target.name
+    kind, name, as_scale = call.kind, call.target.name, call.target.subresource == "scale"
     refuse_stale(kind, old, metadata, put=call.by.verb == "update", version_optional=as_scale)
     new = with_allowed_changes(kind, old, new, call.target.subresource)
     faults = uid_change_errors(old, metadata)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from email.utils import formatdate
 from typing import Any
 
+from portkey_migrate.lab.api.lists import Watch
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.connection import http1
 from portkey_migrate.lab.connection.frames import Header, Unpacker
@@ -158,10 +159,8 @@ class ReplyDelivery:
             # The answer comes from the server in front of Proxmox's API, so nothing of that API is in it.
             channel.unread += http1.answer(596, {}, b"", "Broken pipe")
         elif refused is not None:
-            failure = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure"}
-            body = json.dumps({**failure, "message": refused["message"], "reason": refused["reason"], "code": refused["status"]}).encode()
-            channel.unread += http1.answer(refused["status"], {"Content-Type": "application/json"}, body)
-        elif hasattr(call.response, "take_events"):
+            channel.unread += http1.answer(refused.status, refused.headers, refused.body)
+        elif isinstance(call.response, Watch):
             channel.unread += http1.stream(200, call.response.headers)
         else:
             headers = {**call.response.headers, "Date": formatdate(self.world.now, usegmt=True)}

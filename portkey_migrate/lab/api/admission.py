@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.lab.api.fields import amount
 from portkey_migrate.lab.api.message import Refused, forbidden
 from portkey_migrate.lab.api.selectors import label_matcher
+from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import Object, Store, Writer, timestamp
+from portkey_migrate.lab.objects.store import Object, Store, Writer, has_ended, timestamp
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -182,7 +183,6 @@ def _violations(spec: Object) -> Iterator[str]:
 # As on the real server, the limit is in the quota's *status*. The old limit stays valid until the quota controller has copied a change of `spec.hard`
 # (7-15 ms, measured), and a quota without a status limits nothing.
 
-_ENDED = ("Succeeded", "Failed")
 #: Kinds that a quota can also name without `count/`.
 _ALIASES = frozenset({"Pod", "Service", "Secret", "ConfigMap", "PersistentVolumeClaim", "ResourceQuota"})
 #: Kinds that no quota counts (kubernetes pkg/quota/v1/install/registry.go:43).
@@ -193,7 +193,7 @@ def count_objects(store: Store, cluster: str, kind: str, quota: Object) -> int:
     """The number of objects that count. Terminating Pods do, ended ones do not."""
     objects = store.list(cluster, kind, quota["metadata"]["namespace"])
     if kind == "Pod":
-        objects = [pod for pod in objects if pod.get("status", {}).get("phase") not in _ENDED]
+        objects = [pod for pod in objects if not has_ended(pod)]
     return sum(_is_in_scope(quota, kind, obj) for obj in objects)
 
 
@@ -288,9 +288,8 @@ def refuse_eviction(store: Store, cluster: str, pod: Object, *, dry: bool) -> No
         raise Refused(500, "", _TWO_BUDGETS)
     (budget,) = budgets
     name, status = budget["metadata"]["name"], budget.get("status") or {}
-    ready = any(item["type"] == "Ready" and item["status"] == "True" for item in (pod.get("status") or {}).get("conditions", ()))
     healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
-    if not ready:
+    if not is_ready(pod):
         always = budget["spec"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow"
         if always or (healthy >= desired > 0):
             return

@@ -91,12 +91,8 @@ class Binder(Controller):
 
     def _older_claims(self, world: Simulation, volume: Object) -> list[Object]:
         """Claims that are older than the volume. They are handled in the binder's next round."""
-        ref, name = volume["spec"].get("claimRef") or {}, volume["metadata"]["name"]
-        return [
-            one
-            for one in self.list(world, "PersistentVolumeClaim")
-            if not is_bound(one) and (one["spec"].get("volumeName") == name or (ref and key_of(one) == (ref.get("namespace"), ref.get("name"))))
-        ]
+        unbound = (claim for claim in self.list(world, "PersistentVolumeClaim") if not is_bound(claim))
+        return [claim for claim in unbound if claim["spec"].get("volumeName") == volume["metadata"]["name"] or _is_reserved_for(volume, claim)]
 
     def _reclaim(self, world: Simulation, now: float, volume: Object) -> float | None:
         """With policy Delete, removes the image and the volume once no client has the image open (facts/kubernetes#reclaim-policy)."""
@@ -236,7 +232,7 @@ def _fits(volume: Object, claim: Object) -> bool:
     spec, ref = volume["spec"], volume["spec"].get("claimRef") or {}
     if volume.get("status", {}).get("phase") != "Available" or not is_active(volume):
         return False
-    if ref and (ref.get("namespace"), ref.get("name")) != key_of(claim):
+    if ref and not _is_reserved_for(volume, claim):
         return False
     same = spec.get("storageClassName", "") == (claim["spec"].get("storageClassName") or "")
     return same and amount(spec["capacity"]["storage"]) >= amount(_requested_size(claim))

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, Writer
+from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, Writer, timestamp
 
 if TYPE_CHECKING:
     from portkey_migrate.lab.world import Simulation
@@ -93,6 +93,9 @@ class Controller:
         if status != obj.get("status"):
             self.replace(world, {**obj, "status": status})
 
+    def set_conditions(self, world: Simulation, obj: Object, *conditions: Object) -> None:
+        self.set_status(world, obj, {**obj.get("status", {}), "conditions": updated_conditions(obj, *conditions, time=timestamp(world.now))})
+
     def patch(self, world: Simulation, obj: Object, patch: Mapping[str, Any]) -> Object:
         metadata = obj["metadata"]
         return world.store.patch(self.cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"], patch, self.by)
@@ -159,12 +162,9 @@ def updated_conditions(obj: Object, *new: Object, drop: Iterable[str] = (), time
     """The object's conditions with the given ones replaced, sorted by type. The time changes only if the status does."""
     by_type = {one["type"]: one for one in obj.get("status", {}).get("conditions", ())}
     for one in new:
-        previous = by_type.get(one["type"])
-        unchanged = previous is not None and previous["status"] == one["status"]
-        by_type[one["type"]] = {
-            **one,
-            "lastTransitionTime": previous["lastTransitionTime"] if unchanged and previous and "lastTransitionTime" in previous else time,
-        }
+        previous = by_type.get(one["type"], {})
+        since = previous.get("lastTransitionTime", time) if previous.get("status") == one["status"] else time
+        by_type[one["type"]] = {**one, "lastTransitionTime": since}
     for name in drop:
         by_type.pop(name, None)
     return [by_type[name] for name in sorted(by_type)]

@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, items_at, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, new_or_old
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import Object
+from portkey_migrate.lab.objects.store import Object, has_ended
+from portkey_migrate.lab.storage.volumes import claims
 from portkey_migrate.lab.world import Simulation
 
 #: Seconds until a Namespace is handled again. Measured: a simple one was gone after 5.1 s, one with a finalizer 4.1 s after that was removed
@@ -96,10 +97,8 @@ class Protection(Controller):
         obj = new_or_old(old, new)
         metadata = obj["metadata"]
         if kind == "Pod":
-            ended = new is None or new.get("status", {}).get("phase") in ("Succeeded", "Failed")
-            for volume in items_at(obj, "spec", "volumes") if ended else ():
-                if claim := volume.get("persistentVolumeClaim"):
-                    yield ("PersistentVolumeClaim", metadata["namespace"], claim["claimName"]), 0.03
+            for claim in claims(obj) if new is None or has_ended(new) else ():
+                yield ("PersistentVolumeClaim", metadata["namespace"], claim), 0.03
         elif new is not None and "deletionTimestamp" in metadata:
             yield (kind, metadata.get("namespace", ""), metadata["name"]), 0.03
 
@@ -118,10 +117,5 @@ class Protection(Controller):
         return None
 
     def _is_used(self, world: Simulation, namespace: str, name: str) -> bool:
-        return any(
-            volume.get("persistentVolumeClaim", {}).get("claimName") == name
-            for pod in self.list(world, "Pod", namespace)
-            if pod["spec"].get("nodeName")  # a Pod without a node uses nothing (measured)
-            and pod.get("status", {}).get("phase") not in ("Succeeded", "Failed")
-            for volume in items_at(pod, "spec", "volumes")
-        )  # fmt: skip
+        """A Pod without a node uses nothing (measured)."""
+        return any(name in claims(pod) for pod in self.list(world, "Pod", namespace) if pod["spec"].get("nodeName") and not has_ended(pod))

@@ -15,7 +15,7 @@ from portkey_migrate.lab.api.admission import next_pod, refusal
 from portkey_migrate.lab.controllers import secrets
 from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, key_of, new_or_old, owner_name
 from portkey_migrate.lab.gitops.argocd_sync import TRACKING
-from portkey_migrate.lab.objects.store import Object, timestamp
+from portkey_migrate.lab.objects.store import Object, has_ended, timestamp
 from portkey_migrate.lab.world import Simulation
 
 # ---- schedules ----
@@ -29,7 +29,6 @@ def next_time(schedule: str, after: float) -> float:
 
 # ---- CronJobs and Jobs ----
 
-_ENDED = ("Succeeded", "Failed")
 _RETRY = 10.0  # seconds until a Pod that was refused is tried again
 _KEPT = 3  # ended Jobs that a CronJob keeps
 
@@ -109,19 +108,12 @@ class Jobs(Controller):
         if pod is None:
             if refusal(world, self.cluster, next_pod(job)):
                 return now + _RETRY
-            self._create_pod(world, job)
+            create_pod(self, world, job, f"{self.cluster}/jobs/names")
             return None
-        if pod["status"].get("phase") in _ENDED:
+        if has_ended(pod):
             self._complete(world, now, job)
             return None
         return self._run(world, now, pod) if is_ready(pod) else None
-
-    def _create_pod(self, world: Simulation, job: Object) -> None:
-        metadata, template = job["metadata"], job["spec"]["template"]
-        suffix = f"{world.rng(f'{self.cluster}/jobs/names').getrandbits(25):05x}"[:5]
-        labels = {**template["metadata"].get("labels", {}), "job-name": metadata["name"]}
-        spec = {"terminationGracePeriodSeconds": 30, **template["spec"]}
-        self.create_owned(world, job, "Pod", {"name": f"{metadata['name']}-{suffix}", "labels": labels}, spec=spec, status={"phase": "Pending"})
 
     def _run(self, world: Simulation, now: float, pod: Object) -> float | None:
         """The program of a Pod takes some time, and then succeeds."""
@@ -138,6 +130,15 @@ class Jobs(Controller):
     def _complete(self, world: Simulation, now: float, job: Object) -> None:
         condition = {"type": "Complete", "status": "True", "lastTransitionTime": timestamp(now)}
         self.replace(world, {**job, "status": {"succeeded": 1, "completionTime": timestamp(now), "conditions": [condition]}})
+
+
+def create_pod(controller: Controller, world: Simulation, job: Object, purpose: str) -> None:
+    """`purpose`: that of the random numbers for its name."""
+    metadata, template = job["metadata"], job["spec"]["template"]
+    suffix = f"{world.rng(purpose).getrandbits(25):05x}"[:5]
+    labels = {**template["metadata"].get("labels", {}), "job-name": metadata["name"]}
+    spec = {"terminationGracePeriodSeconds": 30, **template["spec"]}
+    controller.create_owned(world, job, "Pod", {"name": f"{metadata['name']}-{suffix}", "labels": labels}, spec=spec, status={"phase": "Pending"})
 
 
 def _is_handled(job: Object) -> bool:

@@ -15,7 +15,7 @@ from portkey_migrate.lab.controllers.binder import claims_that_wait, select_node
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.nodes import nodes_that_fit
 from portkey_migrate.lab.network.connections import reaches_entrance
-from portkey_migrate.lab.objects.store import Object, timestamp
+from portkey_migrate.lab.objects.store import Object, has_ended, timestamp
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.storage.volumes import claims, image_of, is_bound, node_ip, volume_of, volume_users, written_folders
@@ -58,7 +58,7 @@ class Kubelets(Controller):
     def _keys_of_pod(self, world: Simulation, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None:
             yield key_of(new), world.latency("scheduler", self.cluster)
-            if _is_finished(new) and old is not None and not _is_finished(old):
+            if has_ended(new) and old is not None and not has_ended(old):
                 world.nfs.close(world, new["metadata"]["uid"])
                 yield from self.mounts.volumes_to_unmap(world, new, 0.0)
                 yield from self._waiting_pods(world)
@@ -66,7 +66,7 @@ class Kubelets(Controller):
             # Deleted by force: its process runs until the kubelet notices.
             running = self.stages.pop(old["metadata"]["uid"], None) is not None
             yield from self._waiting_pods(world)
-            if not _is_finished(old):
+            if not has_ended(old):
                 until_end = world.latency("pod-end", self.cluster) if running else 0.0
                 if world.nfs.is_open(old["metadata"]["uid"]):
                     yield ("end", old["spec"]["nodeName"], old["metadata"]["uid"]), until_end
@@ -82,7 +82,7 @@ class Kubelets(Controller):
                 self.mounts.unmap(world, key[1], key[2])
             return None
         pod = self.get(world, "Pod", *key)
-        if pod is None or _is_finished(pod):
+        if pod is None or has_ended(pod):
             return None
         node = pod["spec"].get("nodeName", "")
         if node and (self.cluster, node) in world.environment.silent_nodes:
@@ -164,10 +164,7 @@ class Kubelets(Controller):
         if not free or unbound:
             if unbound:
                 message = f"0/{len(nodes)} nodes are available: pod has unbound immediate PersistentVolumeClaims."
-            condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
-            new_conditions = updated_conditions(pod, condition, time=timestamp(now))
-            if new_conditions != pod["status"].get("conditions"):
-                self.replace(world, {**pod, "status": {**pod["status"], "conditions": new_conditions}})
+            self.set_conditions(world, pod, {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message})
             return None
         chosen = self._choose_node(world, pod, free)
         new_conditions = updated_conditions(pod, {"type": "PodScheduled", "status": "True"}, time=timestamp(now))
@@ -194,8 +191,7 @@ class Kubelets(Controller):
             third, last = divmod(self.pods_started, 250)
             status["podIP"] = f"{'10.42' if self.cluster == 'source' else '10.44'}.{third}.{last + 2}"
             status["startTime"] = timestamp(now)
-        node = self.get(world, "Node", "", pod["spec"]["nodeName"]) or {}
-        status["hostIP"] = next((one["address"] for one in node.get("status", {}).get("addresses", ()) if one["type"] == "InternalIP"), "")
+        status["hostIP"] = node_ip(world, self.cluster, pod["spec"]["nodeName"])
         status["phase"] = "Running"
         ready_status = "True" if pod_is_ready else "False"
         new_conditions = [
@@ -230,10 +226,6 @@ class Kubelets(Controller):
         self.stages.pop(uid, None)
         self.delete(world, pod, grace=0)
         return None
-
-
-def _is_finished(pod: Object) -> bool:
-    return pod.get("status", {}).get("phase") in ("Succeeded", "Failed")
 
 
 def image_id(world: Simulation, image: str) -> str:

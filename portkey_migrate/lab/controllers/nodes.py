@@ -15,8 +15,8 @@ from decimal import Decimal
 from typing import Any
 
 from portkey_migrate.lab.api.fields import amount
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old, updated_conditions
-from portkey_migrate.lab.objects.store import Object, timestamp
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old
+from portkey_migrate.lab.objects.store import Object, has_ended
 from portkey_migrate.lab.world import Simulation
 
 # ---- Nodes and Leases ----
@@ -82,17 +82,17 @@ class NodeLifecycle(Controller):
         unknown = any(one["type"] == "Ready" and one["status"] == "Unknown" for one in node["status"]["conditions"])
         if silent_since is None:
             if unknown:
-                if f"{self.cluster}/kubelet-network" in world.controllers:
-                    self._set_ready(world, now, node, "False", "KubeletNotReady")  # until the network plugin runs there
+                if f"{self.cluster}/kubelet-network" in world.controllers:  # it is not ready until the network plugin runs there
+                    self.set_conditions(world, node, {"type": "Ready", "status": "False", "reason": "KubeletNotReady"})
                 else:
-                    self._set_ready(world, now, node, "True", "KubeletReady")
-                self._set_pods_ready(world, now, key[1], "True")
+                    self.set_conditions(world, node, {"type": "Ready", "status": "True", "reason": "KubeletReady"})
+                self._set_pods_ready(world, key[1], "True")
             return None
         if now < silent_since + NOT_READY_AFTER:
             return silent_since + NOT_READY_AFTER
         if not unknown:
-            self._set_ready(world, now, node, "Unknown", "NodeStatusUnknown")
-            self._set_pods_ready(world, now, key[1], "False")
+            self.set_conditions(world, node, {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"})
+            self._set_pods_ready(world, key[1], "False")
         return self._evict(world, now, key[1], silent_since + NOT_READY_AFTER)
 
     def _evict(self, world: Simulation, now: float, node: str, unreachable_since: float) -> float | None:
@@ -107,14 +107,13 @@ class NodeLifecycle(Controller):
                     self.delete(world, pod)
         return min(later, default=None)
 
-    def _set_pods_ready(self, world: Simulation, now: float, node: str, status: str) -> None:
+    def _set_pods_ready(self, world: Simulation, node: str, status: str) -> None:
         """Pods of a node that is NotReady are not ready either, so the endpoints change then (facts/kubernetes#silent-nodes)."""
         for pod in self.list(world, "Pod"):
             if pod["spec"].get("nodeName") == node and is_active(pod) and pod.get("status", {}).get("phase") == "Running":
                 if status == "True" and not self._runs(world, pod):
                     continue  # its processes ended with the machine: the kubelet starts them again
-                new_conditions = updated_conditions(pod, {"type": "Ready", "status": status}, time=timestamp(now))
-                self.replace(world, {**pod, "status": {**pod["status"], "conditions": new_conditions}})
+                self.set_conditions(world, pod, {"type": "Ready", "status": status})
 
     def _runs(self, world: Simulation, pod: Object) -> bool:
         kubelets: Any = world.controllers[f"{self.cluster}/kubelet"]
@@ -132,10 +131,6 @@ class NodeLifecycle(Controller):
         for pod in pods:
             self.delete(world, pod, grace=0)
         return None
-
-    def _set_ready(self, world: Simulation, now: float, node: Object, status: str, reason: str) -> None:
-        new_conditions = updated_conditions(node, {"type": "Ready", "status": status, "reason": reason}, time=timestamp(now))
-        self.replace(world, {**node, "status": {**node["status"], "conditions": new_conditions}})
 
 
 # ---- scheduler ----
@@ -166,7 +161,7 @@ def nodes_that_fit(
     used: dict[str, dict[str, Decimal]] = {}
     for other in pods:
         node = other["spec"].get("nodeName", "")
-        if node and other.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
+        if node and not has_ended(other):
             total = used.setdefault(node, {})
             for name, value in requests(other).items():
                 total[name] = total.get(name, Decimal(0)) + value
@@ -186,13 +181,12 @@ def nodes_that_fit(
 
 def _refusal(node: Object, tolerations: Sequence[Object]) -> str:
     """Why a node accepts no Pod with these tolerations; "" if it does."""
-    healthy = any(one["type"] == "Ready" and one["status"] == "True" for one in node.get("status", {}).get("conditions", ()))
     tolerated = {(toleration.get("key"), toleration.get("effect")) for toleration in tolerations if toleration.get("operator") == "Exists"}
     taints = {(taint["key"], taint["effect"]) for taint in node.get("spec", {}).get("taints", ())}
     tainted = any(effect in ("NoSchedule", "NoExecute") for _, effect in taints - tolerated)
     if node.get("spec", {}).get("unschedulable"):
         return "node(s) were unschedulable"
-    return "" if healthy and not tainted else "node(s) had untolerated taint(s)"
+    return "" if is_ready(node) and not tainted else "node(s) had untolerated taint(s)"
 
 
 def _matches_affinity(pod: Object, node: Object) -> bool:

@@ -136,7 +136,8 @@ class VolSync(Controller):
         """Starts a Job with one Pod. If the Pod is refused, the Job tries again, later each time."""
         job = self.get(world, "Job", key[1], _job_name(key))
         if job is None:
-            job = self.create(world, "Job", with_server_defaults(world, self.cluster, self._job_object(key, replication)))
+            spec = {"backoffLimit": 8, "parallelism": 1, "template": {"metadata": {"labels": _labels(key)}, "spec": _mover_spec(key)}}
+            job = self.create_owned(world, replication, "Job", {"name": _job_name(key), "labels": _labels(key)}, spec=spec, status={"active": 1})
             if job is None:
                 return now + _BACK_OFF
         pod = next((one for one in self.list(world, "Pod", key[1]) if _is_owned_by(one, key)), None)
@@ -145,7 +146,7 @@ class VolSync(Controller):
                 return run.until
             mover = {"metadata": {"namespace": key[1], "labels": _labels(key)}, "spec": _mover_spec(key)}
             if pod is None and not start_refusal(world, self.cluster, mover):
-                self.create(world, "Pod", self._pod_object(world, key, job))
+                jobs.create_pod(self, world, job, f"{self.cluster}/volsync/names")
                 return None
             run.failures += 1
             run.until = now + min(_BACK_OFF * 2.0 ** (run.failures - 1), _MAX_BACK_OFF)
@@ -316,16 +317,6 @@ class VolSync(Controller):
 
     def _lock_owner(self, key: Key) -> str:
         return f"{self.cluster}/{key[1]}/{key[2]}"
-
-    def _job_object(self, key: Key, replication: Object) -> Object:
-        metadata = {"name": _job_name(key), "namespace": key[1], "labels": _labels(key), "ownerReferences": [owner_reference(replication)]}
-        spec = {"backoffLimit": 8, "parallelism": 1, "template": {"metadata": {"labels": _labels(key)}, "spec": _mover_spec(key)}}
-        return {"kind": "Job", "metadata": metadata, "spec": spec, "status": {"active": 1}}
-
-    def _pod_object(self, world: Simulation, key: Key, job: Object) -> Object:
-        suffix = f"{world.rng(f'{self.cluster}/volsync/names').getrandbits(25):05x}"[:5]
-        metadata = {"name": f"{_job_name(key)}-{suffix}", "namespace": key[1], "labels": _labels(key), "ownerReferences": [owner_reference(job)]}
-        return {"metadata": metadata, "spec": {"terminationGracePeriodSeconds": 30, **_mover_spec(key)}, "status": {"phase": "Pending"}}
 
 
 _MESSAGES = {

@@ -63,6 +63,10 @@ def timestamp(now: float) -> str:
     return datetime.fromtimestamp(int(now), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
+def has_ended(pod: Object) -> bool:
+    return pod.get("status", {}).get("phase") in ("Succeeded", "Failed")
+
+
 def merge_patch(into: Any, patch: Any) -> Any:
     """A merge patch (RFC 7386): null removes a key, objects are merged, anything else is replaced. Neither argument is changed."""
     if not isinstance(patch, dict):
@@ -303,7 +307,7 @@ class Store:
         """Seconds between a Pod's deletion and its end. A Pod without a node, or one that has ended, is removed at once, as other kinds are."""
         if kind != "Pod":
             return 0
-        if not old.get("spec", {}).get("nodeName") or old.get("status", {}).get("phase") in ("Succeeded", "Failed"):
+        if not old.get("spec", {}).get("nodeName") or has_ended(old):
             return 0
         return int(old.get("spec", {}).get("terminationGracePeriodSeconds", GRACE)) if requested is None else requested
 

@@ -84,8 +84,7 @@ class NodeNetwork(Controller):
         waits = node is not None and any(one["type"] == "Ready" and one["status"] == "False" for one in node["status"]["conditions"])
         if node is None or not waits or not any(pod["spec"].get("nodeName") == key[0] for pod in _ready_pods(self, world, NETWORK_PLUGIN)):
             return None
-        ready = {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "kubelet is posting ready status"}
-        self.replace(world, {**node, "status": {**node["status"], "conditions": updated_conditions(node, ready, time=timestamp(now))}})
+        self.set_conditions(world, node, {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "kubelet is posting ready status"})
         return None
 
 

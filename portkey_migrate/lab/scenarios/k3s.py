@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from portkey_migrate.lab.api.fields import amount
+from portkey_migrate.lab.controllers.nodes import requests
 from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make, workload_spec
 from portkey_migrate.lab.machines.k3s import EtcdMembers
@@ -209,12 +210,7 @@ def pods_do_not_fit(world: Simulation, node: str) -> None:
         name = other["metadata"]["name"]
         if name == node:
             continue
-        used = sum(
-            amount(container.get("resources", {}).get("requests", {}).get("memory", "0"))
-            for pod in world.store.list("source", "Pod")
-            if pod["spec"].get("nodeName") == name
-            for container in pod["spec"]["containers"]
-        )
+        used = sum(requests(pod).get("memory", 0) for pod in world.store.list("source", "Pod") if pod["spec"].get("nodeName") == name)
         memory = int((amount(other["status"]["allocatable"]["memory"]) - used) / 2**20) - _FREE
         container = {"name": "main", "image": _IMAGE, "resources": {"requests": {"memory": f"{memory}Mi"}}}
         pod = {"nodeSelector": {"kubernetes.io/hostname": name}, "containers": [container]}

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.controllers.controller import items_at
-from portkey_migrate.lab.objects.store import Object
+from portkey_migrate.lab.objects.store import Object, has_ended
 from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.ceph import Image, NodeKey, WritePeriod
 from portkey_migrate.lab.storage.folders import place
@@ -51,7 +51,7 @@ def volume_users(world: Simulation, cluster: str, node: str) -> dict[str, list[O
     """The Pods of a node by the names of their volumes. A Terminating Pod uses its volumes until it is gone."""
     users: dict[str, list[Object]] = {}
     for pod in world.store.list(cluster, "Pod"):
-        if pod["spec"].get("nodeName") == node and pod.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
+        if pod["spec"].get("nodeName") == node and not has_ended(pod):
             for volume in filter(None, (volume_of(world, cluster, pod["metadata"]["namespace"], claim) for claim in claims(pod))):
                 users.setdefault(volume["metadata"]["name"], []).append(pod)
     return users

@@ -139,8 +139,8 @@ class _Command:
             raise KubectlError(f'error: the path "{file}" does not exist') from None
         except yaml.YAMLError as error:
             raise KubectlError(f"error: error parsing {file}: error converting YAML to JSON: {str(error).splitlines()[0]}") from None
-        for one in documents:
-            yield from (one or {}).get("items", [one] if one else []) if str((one or {}).get("kind", "")).endswith("List") else [one] if one else []
+        for one in filter(None, documents):
+            yield from one.get("items", [one]) if str(one.get("kind", "")).endswith("List") else [one]
 
     def _apply(self, file: str, obj: Object, *, server_side: bool) -> tuple[str, str]:
         metadata = dict(obj.get("metadata") or {})

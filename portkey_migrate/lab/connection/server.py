@@ -271,11 +271,7 @@ class Server:
             actor.session.actors[name] = Actor(actor.session, name)
 
     def _do_join(self, actor: Actor, _: Header, __: bytes) -> None:
-        self._finish_join(actor)
-
-    def _finish_join(self, actor: Actor) -> None:
-        if actor.waiting_for is not None and not any(name in actor.session.actors for name in actor.waiting_for["actors"]):
-            self._set_answer(actor, {})
+        self._finish_joins(actor.session)
 
     def _do_bye(self, actor: Actor, _: Header, __: bytes) -> None:
         actor.waiting_for = None
@@ -284,8 +280,9 @@ class Server:
 
     def _finish_joins(self, session: Session) -> None:
         for other in list(session.actors.values()):
-            if other.waiting_for is not None and other.waiting_for["do"] == "join":
-                self._finish_join(other)
+            waiting = other.waiting_for
+            if waiting is not None and waiting["do"] == "join" and not any(name in session.actors for name in waiting["actors"]):
+                self._set_answer(other, {})
 
     def _do_sleep(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.until = self.world.now + max(0.0, header["seconds"])

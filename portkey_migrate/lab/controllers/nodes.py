@@ -33,10 +33,6 @@ _ROUNDING = 1e-6
 NOT_READY_AFTER = 50.0  # seconds of silence after which a node is NotReady
 
 
-def micro_timestamp(now: float) -> str:
-    return datetime.fromtimestamp(now, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-
-
 class Leases:
     """The current renewal times of Leases. The store calls it whenever a Lease is read."""
 
@@ -53,7 +49,7 @@ class Leases:
         stopped_at = self.silent_nodes.get(node)
         until = min(now, stopped_at) if stopped_at is not None else now
         last = math.floor((until - phase) / RENEW_INTERVAL + _ROUNDING) * RENEW_INTERVAL + phase
-        renew_time = micro_timestamp(last)
+        renew_time = datetime.fromtimestamp(last, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         next_renewal = None if stopped_at is not None else last + RENEW_INTERVAL
         if lease["spec"].get("renewTime") == renew_time:
             return lease, next_renewal

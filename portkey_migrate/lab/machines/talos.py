@@ -55,7 +55,7 @@ class Cluster:
 
     name: str  # in the store
     id: str  # cluster.id of the configuration: only machines with the same one join
-    etcd: Any
+    etcd: etcd_members.Cluster
     started: bool = False  # whether the API server has run
     holder: str = ""  # the machine with the virtual addresses
     vacant_until: float = 0.0  # no machine has them before
@@ -128,7 +128,7 @@ class Talos:
         one = self.running[machine.name] = Running(machine.name)
         if disk is not None:
             one.config = Config(disk.content.get("config", []))
-        elif found := re.match(r"ip=([\d.]+)", getattr(machine, "cloud_init", {}).get("ipconfig0", "")):
+        elif found := re.match(r"ip=([\d.]+)", machine.cloud_init.get("ipconfig0", "")):
             machine.address = found[1]  # the nocloud ISO takes its address from the cloud-init drive
         if disk is None and any(other.system == NAME for other in machine.disks.values()):
             one.stage = "halted"
@@ -282,7 +282,7 @@ class Talos:
             return
         try:
             if self.stuck_learners:
-                raise etcd_members.EtcdError("etcdserver: can only promote a learner member which is in sync with leader")  # noqa: TRY301 (as the server)
+                raise etcd_members.EtcdError(etcd_members.NOT_IN_SYNC)  # noqa: TRY301 (as the server)
             cluster.etcd.promote(self.world.now, member.id)
         except etcd_members.EtcdError:
             self._later(_PROMOTE_INTERVAL, self.promote, one)

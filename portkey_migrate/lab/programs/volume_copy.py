@@ -167,9 +167,9 @@ class VolumeCopy(Program):
             return self._failed(now, "The source is empty, but this volume holds files and folders. Nothing was deleted", "source-is-empty")
         self.receiver, self.asked_at, self.patient_until = receiver, now, now + self.request.get("patience", 300.0)
         if self.request.get("discard"):
-            volumes.discard(world, receiver.data)
-        elif self.request.get("keep"):
-            volumes.keep(world, receiver.data)
+            world.folders.before_copy.pop(receiver.data, None)
+        elif self.request.get("keep"):  # what it replaces, from its first pass on
+            world.folders.before_copy.setdefault(receiver.data, volumes.content(world, receiver.data))
         arrived = volumes.begin_copy(world, receiver.data, (receiver.cluster, receiver.pod["spec"]["nodeName"]))
         self.has_index = self.has_index or (self.options.side == "serve" and not arrived)  # it computes the checksums of what it sends
         self._begin(now, "send", world.folders.scan_seconds + max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))

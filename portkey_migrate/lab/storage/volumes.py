@@ -142,16 +142,6 @@ def end_copy(world: Simulation, name: str, passed: float, *, content: Records | 
         world.folders.compared.discard(name)
 
 
-def keep(world: Simulation, name: str) -> None:
-    """A copy keeps what it replaces, from its first pass on."""
-    world.folders.before_copy.setdefault(name, content(world, name))
-
-
-def discard(world: Simulation, name: str) -> None:
-    """A copy gives up what it has kept."""
-    world.folders.before_copy.pop(name, None)
-
-
 def restore(world: Simulation, name: str) -> bool:
     """An unfinished copy is undone. False: it has kept nothing, so it stays."""
     if name in world.folders.before_copy:

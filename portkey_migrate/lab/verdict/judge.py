@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping
 from typing import Any
 
@@ -139,11 +140,8 @@ def users(world: Simulation) -> dict[str, Any]:
 
 def double_effects(world: Simulation) -> list[str]:
     """Steps whose calls changed one object more than once, over all their attempts."""
-    counts: dict[tuple[str, ...], int] = {}
-    for line in world.store.ledger:
-        if line["token"] and line["changed"]:
-            step_and_object = (line["token"].partition("#")[0], line["cluster"], line["kind"], line["namespace"], line["name"])
-            counts[step_and_object] = counts.get(step_and_object, 0) + 1
+    changes = (line for line in world.store.ledger if line["token"] and line["changed"])
+    counts = Counter((line["token"].partition("#")[0], line["cluster"], line["kind"], line["namespace"], line["name"]) for line in changes)
     return [
         f"{step} on {'/'.join(part for part in step_and_object if part)} {times} times"
         for (step, *step_and_object), times in counts.items()

@@ -198,7 +198,7 @@ def _clients(facts: Facts) -> Iterator[HostUsers | Callers]:
 def _add_backups(world: Simulation, facts: Facts) -> None:
     for app in (part for folder, values in facts["apps"].items() for part in app_facts.parts(folder, values).values()):
         if app.get("backup"):
-            path = f"{restic_root(world)}{app['backup']['repository']}"
+            path = f"{world.canary}-restic-root{app['backup']['repository']}"  # it begins with a value of External Secrets' store
             world.volsync.add_past_backups(world, path, facts["storage"]["history-days"])
 
 
@@ -251,11 +251,6 @@ def _create_base_objects(world: Simulation, cluster: str, cluster_facts: Facts) 
     make(world, cluster, {"kind": "CiliumLoadBalancerIPPool", "metadata": {"name": "default"}, "spec": pool})
     if cluster_facts.get("external-dns"):
         external_dns(world, cluster, cluster_facts["external-dns"]["owner"])
-
-
-def restic_root(world: Simulation) -> str:
-    """Where the repositories are, from External Secrets' store. It contains the canary, as every Secret's value does."""
-    return f"{world.canary}-restic-root"
 
 
 def external_dns(world: Simulation, cluster: str, owner: str, name: str = "external-dns") -> None:

@@ -21,7 +21,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
-from portkey_migrate.core.text import count, listed, shell_word
+from portkey_migrate.core.text import count, listed, shell_line, shell_word
 from portkey_migrate.machines.nodes import NodeStep
 from portkey_migrate.traffic.answers.record import read_answers
 
@@ -225,8 +225,8 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
     if not context.key and (protected := [pod for _, pod in blocked if is_of_longhorn(pod)]):
-        deployments = " ".join(shell_word(f"deploy/{labels_of(pod).get('app')}") for pod in protected)
-        fix = f"kubectl -n {shell_word(protected[0]['metadata']['namespace'])} scale {deployments} --replicas=2"
+        deployments = (f"deploy/{labels_of(pod).get('app')}" for pod in protected)
+        fix = shell_line(["kubectl", "-n", protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"])
         return block(f"Longhorn lets these Pods go only if each has a second one: {listed([*map(name_of, protected)])}", fix, **values)
     if restarted := [(side, pod) for side, pod in blocked if not is_of_longhorn(pod)]:
         names = ", ".join(sorted(name_of(pod) for _, pod in restarted))

@@ -156,6 +156,8 @@ def _is_shown(move: Transition) -> bool:
 
 
 _STATES = "SELECT kind || '/' || name, state, soak_until FROM subjects"
+#: An app or a phase that has left the plan is of no interest while it is at its beginning.
+_MATTERS = "(position >= 0 OR state NOT IN ('planned', 'pending') OR kind || '/' || name IN (SELECT subject FROM transitions WHERE ended IS NULL))"
 _K3S_IS_DESTROYED = """
     SELECT 1 FROM rows JOIN transitions ON transitions.id = rows.transition
     WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%destroys-k3s%' LIMIT 1
@@ -191,7 +193,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
         ]
         totals: dict[str, dict[str, int]] = {}
         serving: dict[str, dict[str, int]] = {}
-        for kind, state_, serves, count in db.execute("SELECT kind, state, serves, COUNT(*) FROM subjects GROUP BY kind, state, serves"):
+        for kind, state_, serves, count in db.execute(f"SELECT kind, state, serves, COUNT(*) FROM subjects WHERE {_MATTERS} GROUP BY 1, 2, 3"):
             totals.setdefault(kind, {})[state_] = totals.get(kind, {}).get(state_, 0) + count
             if kind == "app" and serves != NOWHERE:
                 serving.setdefault(serves, {})[state_] = count
@@ -242,7 +244,7 @@ def _page(db: sqlite3.Connection, moving: Sequence[Transition], page: int) -> li
     for move in first if page < 0 else first[:page]:
         listed[move.subject] = select(db, Subject, "WHERE kind = ? AND name = ?", move.subject.split("/", 1))[0]
     # Subjects that are no longer in the plan (`position < 0`) need their own query. Then SQLite can use the index and stop after one page.
-    for named in (">= 0", "< 0"):
+    for named in (">= 0", f"< 0 AND {_MATTERS}"):
         for subject in select(db, Subject, f"WHERE position {named} ORDER BY position, kind, name LIMIT ?", (page,)):
             if 0 <= page <= len(listed):
                 break

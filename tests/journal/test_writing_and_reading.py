@@ -76,6 +76,16 @@ def test_changed_plan_changes_no_state(journal: Journal, begin: Begin) -> None:
     assert journal.subject("app/b").position == -1
 
 
+def test_screens_leave_out_a_removed_app_unless_it_has_begun(journal: Journal, begin: Begin) -> None:
+    journal.seed(plan_of("a", "b", "c"), lifecycle)
+    complete_move(journal, begin, "planned", "prepared")
+    begin(journal, subject="app/c")
+    journal.seed(plan_of("d"), lifecycle)
+    snapshot = load(journal.state)
+    assert [subject.name for subject in snapshot.subjects if subject.kind == "app"] == ["c", "d", "a"]
+    assert snapshot.totals["app"] == {"planned": 2, "prepared": 1}
+
+
 def test_seeding_an_unchanged_plan_commits_nothing(open_journal: Open) -> None:
     """A commit takes a sync, and crash tests stop at each one."""
     commits: list[int] = []

@@ -5,7 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from rich.cells import cell_len
 
-from portkey_migrate.commands.report.drawing import layout
+from portkey_migrate.commands.report.drawing import fixes, layout
 from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.pages import Column, Command, Line, Rule, Table
 from portkey_migrate.commands.report.drawing.terminal import Terminal
@@ -50,3 +50,8 @@ WORDS = st.lists(st.text("ab-/漢", min_size=1, max_size=50), min_size=1, max_si
 def test_no_word_is_cut_or_broken_at_any_width(row, width):
     screen = layout.text([Table(COLUMNS, (row,)), Line(row[0])], Terminal(width))
     assert set(" ".join(row).split()) <= set(screen.replace(",", "").split())
+
+
+def test_fix_that_quotes_yaml_in_a_sentence_is_folded():
+    fix = f"name the node, as `node-names: {{OLD: NEW}}`. {'More words. ' * 9}"
+    assert max(map(len, layout.text(fixes.blocks(fix, "fix "), Terminal(80)).splitlines())) <= 80

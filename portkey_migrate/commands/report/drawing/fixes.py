@@ -24,7 +24,7 @@ def split(line: str) -> tuple[str, str]:
         return "", line
     end = line.find(": ")
     while end >= 0:
-        if _can_be_copied(line[end + 2 :]):
+        if _can_be_copied(line[end + 2 :]) and line.count("`", 0, end) % 2 == 0:  # prose goes on after a quotation
             return line[: end + 1], line[end + 2 :]
         end = line.find(": ", end + 1)
     return line, ""

@@ -54,7 +54,8 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     if all(elsewhere.values()):
         return result
     advice = f"a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:\n{SHOW_REPLICAS}"
-    return result.changed(fix=f"{advice}\nOtherwise, {result.fix}")
+    why = f"No other machine is known to keep a healthy replica of {listed([data.name for data in elsewhere if not elsewhere[data]], _SHOWN)}"
+    return result.changed(message=f"{result.message}. {why}", fix=f"{advice}\nOtherwise, {result.fix}")
 
 
 def _replicas_elsewhere(context: Context, found: Sequence[Data], machine: str) -> dict[Data, frozenset[str]]:

@@ -64,7 +64,7 @@ class Operator:
     def migrate(self, command, *, status=0, answer=None, kill_when=lambda: False):
         """Runs `migrate COMMAND`, expects the exit status (None: any), and returns all that it printed, with single spaces between words.
 
-        With `answer`, it runs on a terminal, and `answer(question)` returns what the operator types. It is then killed as soon as
+        With `answer`, it runs on a terminal, and `answer(question)` returns what the operator types, or None. It is then killed as soon as
         `kill_when()` is true.
         """
         if answer is None:
@@ -151,5 +151,6 @@ def _converse(terminal, answer):
             output += text
             if QUESTION_END.search(output):
                 question, answered_up_to = " ".join(output[answered_up_to:].split()), len(output)
-                os.write(terminal, f"{answer(question)}\n".encode())
+                if (typed := answer(question)) is not None:
+                    os.write(terminal, f"{typed}\n".encode())
     return output

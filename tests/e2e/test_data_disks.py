@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import signal
 from contextlib import ExitStack, closing
 
 import pytest
@@ -36,9 +37,12 @@ class Player:
         apps = case.folder / "phases" / "apps.yaml"
         apps.write_text(apps.read_text().replace("{ decide: [copy, disk] }", "disk"))
         case.edit("apps.yaml", {"apps": {"player": {"soak": "1s"}}})
-        case.edit(case.settings, {"hosts": {"ssh": self.attic.ssh("admin"), "sudo": True}, "talos": {"talosctl": self.cellar.talosctl}})
+        self.give_access()
         case.migrate(f"pin --replace --confirm {PLAN_NAME}")
         return output
+
+    def give_access(self):
+        self.case.edit(self.case.settings, {"hosts": {"ssh": self.attic.ssh("admin"), "sudo": True}, "talos": {"talosctl": self.cellar.talosctl}})
 
     def set_fstab(self, options):
         self.attic.path("/etc/fstab").write_text(f"UUID={self.disk.uuid} {MOUNT} ext4 {options} 0 2\n")
@@ -69,6 +73,20 @@ class Player:
 
         return self.case.migrate(command, status=status, answer=answer)
 
+    def kill_at_the_question(self, command):
+        """Kills `migrate` while it waits for the person who carries the disk."""
+        asked = []
+
+        def answer(question):
+            if "Is it connected only there" in question:
+                asked.append(question)
+                return None
+            return PLAN_NAME if question.endswith("confirm:") else "y"
+
+        output = self.case.migrate(command, status=-signal.SIGKILL, answer=answer, kill_when=lambda: asked)
+        assert self.pods(self.case.source) + self.pods(self.case.target) == []
+        return output
+
 
 @pytest.fixture
 def player(case, tmp_path):
@@ -84,7 +102,10 @@ def player(case, tmp_path):
 
 def test_app_moves_with_its_disk_and_starts_with_no_other(case, player):
     assert "player is refused with the way `copy`" in player.plan()
-    for stage in (needs_nofail, still_in_use, other_disk_on_talos, moves, other_disk_on_k3s, returns, moves, finishes, restart_without_the_disk):
+    assert "root on 192.168.1.10 through ssh" in case.migrate("doctor")
+    there = (needs_nofail, still_in_use, other_disk_on_talos, move_is_killed, moves)
+    back = (rollback_lacks_access, rollback_is_killed, other_disk_on_k3s, returns)
+    for stage in (*there, *back, moves, finishes, restart_without_the_disk):
         stage(case, player)
 
 
@@ -113,9 +134,27 @@ def other_disk_on_talos(case, player):
     assert (case.served_by(URL), player.files_on(case.source), [*player.cellar.documents.iterdir()]) == ("attic", player.files, [])
 
 
+def move_is_killed(case, player):
+    player.kill_at_the_question("advance app player --to protected")
+    assert "Next: migrate advance app player" in case.migrate("status", status=None)
+
+
 def moves(case, player):
     player.do("advance app player --to protected", cellar=player.disk)
     assert (case.served_by(URL), player.files_on(case.target)) == ("cellar", player.files)
+
+
+def rollback_lacks_access(case, player):
+    for settings in ({"hosts": {"ssh": player.attic.ssh("guest")}}, {"talos": {"talosctl": ["false"]}}):
+        case.edit(case.settings, settings)
+        assert "Roll back to K3s?" not in player.do("rollback app player", None)
+        player.give_access()
+        assert case.served_by(URL) == "cellar"
+
+
+def rollback_is_killed(_case, player):
+    question, _, _ = player.kill_at_the_question("rollback app player").partition("Roll back to K3s?")
+    assert f"carry the disk {MOUNT} of attic back from cellar" in question
 
 
 def other_disk_on_k3s(case, player):

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from portkey_migrate.apps.assignment.objects import CLAIM
+from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.storage.ways import Ways, local_path
 from portkey_migrate.apps.workloads.members import read_workloads
@@ -17,8 +18,9 @@ from portkey_migrate.core.model import App
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, DISK, REPLICATE, VolumeSettings, way_of_folder
 from portkey_migrate.core.sizes import GIB
+from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide, entry
-from portkey_migrate.data.discovery import volume_of
+from portkey_migrate.data.discovery import pod_specs, volume_of
 from portkey_migrate.data.volumes.node_folders import read_node_folders
 
 #: Where hardly anybody mounts a disk with data.
@@ -33,6 +35,7 @@ def volume_lines(home: Home, app: FoundApp) -> list[str]:
     if not asked:
         return [entry("volumes", stated)] if stated else []
     meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/disks.md)"
+    meaning += "" if home.all_at_once else ", and all apps on that disk have to become one, with `select`"
     return [entry("volumes", None, meaning), *(f"  {entry(name, way)}" for name, way in (stated | asked).items())]
 
 
@@ -56,7 +59,11 @@ def large_folders(home: Home, app: FoundApp) -> Iterator[str]:
 
 
 def refusals(home: Home) -> Iterator[str]:
-    """One sentence for each app that is refused if its folders are copied."""
+    """One sentence for each app that is refused if its folders are copied, and one for those that Git keeps on nodes of K3s."""
+    nodes = {node["metadata"]["name"] for node in home.target.all("Node")} if home.target is not None else set()
+    from_git = (app for app in home.assignment.apps.values() if nodes and not all(key.kind.startswith("HelmChart") for key in app.deployed_by))
+    if pinned := [app.name for app in from_git if any(names and not names & nodes for names in map(named_nodes, pod_specs(home.assignment, app)))]:
+        yield f"Git names a node that Talos lacks for {listed(pinned)}. In Git, remove that selector, or allow both nodes with a node affinity."
     ways = Ways(home.assignment.index)
     for found in (found for found in home.apps if found.folders):
         app, workloads = App(found.name, COPY, (), 0, 0, leave_behind=home.proposals[found.name].uncopied_folders), []

@@ -177,14 +177,14 @@ class Examination:
 
     def _talosctl(self) -> list[Finding]:
         """The checks that a conversion runs as well."""
-        if not self.plan.nodes:
+        if not self.plan.nodes and not any(app.keeps_disks for app in self.plan.apps.values()):
             return [Finding("talosctl", skip("the plan installs no machine"))]
         ports, talos = self.connections.ports, cast("Talos", self.connections.system("talos"))
         context = context_without_journal("doctor", ports, {"talos": talos}, self.plan)
         secrets = (
             registry.check_by_id("talos-secrets-are-backed-up").run(context)
             if talos.secrets()["exists"]
-            else skip("the new cluster has no secrets yet")
+            else skip("the new cluster has no secrets yet" if self.plan.nodes else "the plan installs no machine")
         )
         return [
             Finding("talosctl", registry.check_by_id("talosctl-has-the-machines-version").run(context)),
@@ -193,7 +193,7 @@ class Examination:
 
     def _machines(self) -> dict[str, Callable[[], list[Finding]]]:
         """A job for each machine of K3s."""
-        if not any(node.new is None for node in self.plan.nodes.values()):
+        if not self.plan.k3s_machines and not any(app.keeps_disks for app in self.plan.apps.values()):
             return {}
         if not self._nodes:
             return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their addresses are not known, because K3s does not answer"))]}

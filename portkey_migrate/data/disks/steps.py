@@ -11,7 +11,7 @@ from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.apps.workloads.admission import running_spec, starting_members
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
@@ -133,6 +133,14 @@ def data_disks_can_move(context: Context) -> CheckResult:
         reset = f"Talos gives the top folder of {changed} to root with mode 755, so only root can create files directly in it"
         return warn(reset, "let the app write only to folders below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})
     return ok("Talos can mount each disk", **({FOR_THE_QUESTION: " ".join(notes)} if notes else {}))
+
+
+def require_access_to_disks(context: Context) -> None:
+    """Raises the error of ssh or talosctl that a rollback would meet in its downtime. A dead machine of Talos serves nobody, so it is not asked."""
+    for disk in inventory_of(context).disks:
+        context.get(_on_k3s(disk))
+        if is_node_ready(context.get(Ref("target", "Node", "", disk.target_node)).object or {}):
+            context.get(_on_talos(disk))
 
 
 def _obstacle_on_talos(context: Context, disk: DataDisk) -> str:

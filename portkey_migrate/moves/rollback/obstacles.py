@@ -22,6 +22,7 @@ from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import CLUSTERS, Member, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data.disks.steps import require_access_to_disks
 from portkey_migrate.data.volumes.checks import saves_files
 from portkey_migrate.data.volumes.claims import kubectl_line, statefulsets_keep_their_claims
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
@@ -39,6 +40,7 @@ def obstacles(context: Context, rows: Sequence[NewRow]) -> Iterator[CheckResult]
     undos = (PlannedCall(verb, ref) for step, sent in undone for verb, ref in step.possible_calls(context) if verb == sent)
     needed = {permission for permission in needed_for(context, undos) if not permission.without_it}
     yield from (block(f"missing permission: {permission}", APPLY_ROLES) for permission in not_granted(context, sorted(needed)))
+    require_access_to_disks(context)
     yield statefulsets_keep_their_claims(replace(context, rolling_back=True))
     # A rollback waits for no Pod of a CronJob.
     stopped = [member for member in starting_members(context) if member.kind != "CronJob" and not context.pods(member.ref("source"))]

@@ -49,6 +49,14 @@ def rollback_question(
     )
 
 
+def work_by_hand(context: Context) -> str:
+    """A sentence for each thing that needs a person at the machines. Who is elsewhere has to know that before the app stops."""
+    disks = context.inventory.disks if context.inventory else ()
+    work = [f"carry {disk} back from {disk.target_node}" for disk in disks if disk.target_node != disk.node]
+    work += ["do what `while-stopped` in the plan says"] if context.app and "k3s" in context.app.while_stopped else []
+    return "".join(f"You have to {what} while the app is down. " for what in work)
+
+
 def lost_writes_warning(subjects: Subjects) -> str:
     """What is lost when the machines leave Talos; "" if nothing. The rollback of each app comes too late to ask."""
     begun = [subjects.find(subject.id) for subject in subjects.journal.subjects() if subjects.recorded_method(subject)]

@@ -23,7 +23,7 @@ from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.rollback.copies_back import has_attempt
 from portkey_migrate.moves.rollback.obstacles import obstacles
-from portkey_migrate.moves.rollback.question import data_lost_with_vm, lost_writes_warning, rollback_question
+from portkey_migrate.moves.rollback.question import data_lost_with_vm, lost_writes_warning, rollback_question, work_by_hand
 from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
@@ -191,7 +191,9 @@ class Rollback(_Back):
     def _ask_about_app(self, warning: str) -> None:
         transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
         amount, command = self._measure_written(), f"migrate rollback {self.subject.id}"
-        question = rollback_question(self.subject, amount, transitions, started_rows, self.method, self._source_is_ready)
+        question = work_by_hand(self._context) + rollback_question(
+            self.subject, amount, transitions, started_rows, self.method, self._source_is_ready
+        )
         if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
             question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
         ask(self.subjects, f"{warning} Apart from that: {question}" if warning else question, command, typed=bool(warning), otherwise=command)

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -20,8 +21,10 @@ from portkey_migrate.commands.session.doctor import Examination, Finding, first_
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model.results import block, ok, warn
+from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.systems.settings import Settings
 from tests.support.lab_operator import lab_operator
+from tests.support.manifests import plan
 
 NOW = datetime(2026, 1, 10, 8, tzinfo=UTC)
 K3S = {"K3s": "v1.33.4+k3s1", "Talos": "v1.35.0"}
@@ -82,6 +85,14 @@ def test_machine_with_an_unknown_host_key_gets_the_command_that_shows_it(tmp_pat
     result = examination(tmp_path, repo, hosts=hosts)._machine("metal2", "192.168.0.13", "server")
     assert (result.verdict, result.fix) == ("block", "ssh root@192.168.0.13 true")
     assert "Host key verification failed" in result.message
+
+
+@pytest.mark.parametrize(("way", "verdict", "machines"), [("copy", "skip", []), ("disk", "block", ["machines of K3s"])])
+def test_data_disk_needs_talosctl_and_the_machines(tmp_path: Path, repo: Path, way: str, verdict: str, machines: list[str]) -> None:
+    shipped = examination(tmp_path, repo, talos=SimpleNamespace(version=lambda: "v1.9.0", secrets=lambda: {"exists": False}))
+    shipped.connections.ports = MagicMock()
+    own = replace(shipped, plan=replace(plan({"player": {"volumes": {"/mnt/films": VolumeSettings(way)}}}), target=shipped.plan.target))
+    assert (own._talosctl()[0].result.verdict, [*own._machines()]) == (verdict, machines)
 
 
 def test_system_that_does_not_answer_hides_no_other_finding(tmp_path: Path, repo: Path) -> None:

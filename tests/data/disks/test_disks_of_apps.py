@@ -1,8 +1,10 @@
 """Which disks can move, and the order in which a move and a rollback mount them. tests/e2e/test_data_disks.py runs the commands."""
 
 import shlex
+from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -14,7 +16,7 @@ from portkey_migrate.commands.inspection.folders import refusals
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.session.recovery.from_snapshots import find_snapshot_set
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, Refused
+from portkey_migrate.core.errors import Blocked, Refused, Unreachable
 from portkey_migrate.core.items import Question
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Node, Observation, Selector
@@ -22,18 +24,19 @@ from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.core.model.ways import VolumeSettings
 from portkey_migrate.core.recipes import applicable
-from portkey_migrate.data.disks.steps import data_disks_are_mounted, data_disks_can_move, data_disks_have_left_k3s
+from portkey_migrate.data.disks.steps import data_disks_are_mounted, data_disks_can_move, data_disks_have_left_k3s, require_access_to_disks
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
 from portkey_migrate.machines.talos import discovery
 from portkey_migrate.moves import methods, stored_items
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.order.needs import Needs
+from portkey_migrate.moves.rollback.question import work_by_hand
 from portkey_migrate.moves.rollback.without_talos import waits_for_talos
 from portkey_migrate.systems.k3s.mounts import Location
 from tests.support.fake_cluster import FakeCluster
 from tests.support.homes import answer, context_of, home_with_objects, load, planning_case, write
-from tests.support.manifests import assigned, claim, manifest, of_release, plan, workload
+from tests.support.manifests import assigned, claim, manifest, of_kustomization, of_release, plan, workload
 
 UUID = "0b9c6a0e-4f3d-4f0b-9d59-6a1e0c7f2b22"
 PLACE = Location("", "/mnt/disk", "ext4", "/", UUID, "part", "0:0 755", "defaults,nofail", "", "")
@@ -74,6 +77,21 @@ def test_init_asks_about_the_outermost_folder_and_says_that_a_copy_is_refused():
     assert yaml.safe_load("\n".join(app_entry(home, home.apps[0])))["player"]["volumes"] == {"/mnt/disk": {"way": {"decide": ["copy", "disk"]}}}
     (refusal,) = refusals(home)
     assert refusal.startswith("player is refused with the way `copy`: player uses the folder /mnt/disk/films")
+
+
+@pytest.mark.parametrize("at_once", [False, True])
+def test_init_says_that_the_apps_of_a_carried_disk_become_one(at_once):
+    home = replace(home_with_objects(OBJECTS), all_at_once=at_once)
+    assert ("have to become one" in "".join(app_entry(home, home.apps[0]))) != at_once
+
+
+@pytest.mark.parametrize(
+    ("node", "metadata", "number"), [("attic", of_kustomization("tv"), 1), ("cellar", of_kustomization("tv"), 0), ("attic", {}, 0)]
+)
+def test_init_names_an_app_that_git_keeps_on_a_node_of_k3s(node, metadata, number):
+    app = workload("Deployment/tv/tv", pods={"nodeSelector": {"kubernetes.io/hostname": node}}, **metadata)
+    home = home_with_objects([app, manifest("Kustomization/flux-system/tv"), manifest("Node//attic")], [manifest("Node//cellar")])
+    assert [sentence.partition(".")[0] for sentence in refusals(home)] == ["Git names a node that Talos lacks for tv"] * number
 
 
 def test_answers_to_the_questions_of_init_suffice_for_a_disk(tmp_path):
@@ -164,6 +182,21 @@ def test_rollback_fetches_the_disk_from_as_far_as_it_has_come(last, expected):
     of_disks = [item for item in back if "mount-on" in item.name or isinstance(item, Question)]
     assert [item.name.partition(":")[0] for item in applicable(of_disks, begun, switchover_attempted=False)] == expected
     assert [waits_for_talos(NewRow(item.name, stored_items.to_data(item)), context) for item in of_disks] == [True, False, False]
+
+
+def test_question_before_a_rollback_says_what_a_person_has_to_do():
+    assert work_by_hand(player()) == "You have to carry the disk /mnt/disk of strong back from small while the app is down. "
+    assert work_by_hand(player(strategy=ALL_AT_ONCE)) == ""
+    assert "`while-stopped`" in work_by_hand(player(while_stopped={"k3s": "Is the stick back?"}))
+
+
+@pytest.mark.parametrize(("broken", "ready", "is_refused"), [("hosts", "True", True), ("talos", "True", True), ("talos", "False", False)])
+def test_rollback_needs_access_to_the_machines_that_run(broken, ready, is_refused):
+    context, node = player(), manifest("Node//small", status={"conditions": [{"type": "Ready", "status": ready}]})
+    context.systems |= {"target": FakeCluster([node]), "hosts": Mock(), "talos": Mock()}
+    context.systems[broken].read.side_effect = Unreachable("no access")
+    with pytest.raises(Unreachable) if is_refused else nullcontext():
+        require_access_to_disks(context)
 
 
 def test_checks_fail_for_another_disk_and_for_a_container_that_keeps_it():

@@ -49,8 +49,8 @@ def node_selectors_match(context: Context) -> CheckResult:
     for member in starting_members(context):
         copy = context.get(member.ref("target")).object if context.has_target else None
         spec = running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
-        if _demands(spec) and not _has_a_node(context, spec):
-            unmatched.append(f"{member.kind} {member.name} ({', '.join(_demands(spec))})")
+        if demands_of(spec) and not _has_a_node(context, spec):
+            unmatched.append(f"{member.kind} {member.name} ({', '.join(demands_of(spec))})")
             fix = _BY_NAME if named_nodes(spec) else "give a node of Talos these labels, or let the selector match on both clusters"
             # Git can have another selector for Talos.
             is_final &= copy is not None or not (context.uses("target", ARGOCD) and inventory.applications)
@@ -154,12 +154,12 @@ def _reason(tried: Mapping[str, Any]) -> str:
     return "" if tried["spec"] else str(tried["message"]).split("is forbidden: ", 1)[-1][:300] or f"status {tried['status']}"
 
 
-def _demands(spec: Spec) -> list[str]:
+def demands_of(spec: Spec) -> list[str]:
     """What Pods ask of their node, as text."""
     expressions = [rule for term in value_at(spec, _REQUIRED_TERMS) or [] for part in term.values() for rule in part or []]
     return [
         *([f"nodeName={spec['nodeName']}"] if spec.get("nodeName") else []),
-        *(f"{label}={value}" for label, value in spec["nodeSelector"].items()),
+        *(f"{label}={value}" for label, value in (spec.get("nodeSelector") or {}).items()),
         *(" ".join([rule["key"], rule["operator"], *(rule.get("values") or [])]) for rule in expressions),
     ]
 

@@ -128,7 +128,11 @@ def data_disks_can_move(context: Context) -> CheckResult:
             return block(f"{disk} has another UUID, owner or mode than at the preparation", again)
         if context.app.strategy == ROLLING and (obstacle := _obstacle_on_talos(context, disk)):
             return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", f"correct that, or `node-names` in the plan after: {again}")
-    notes = [f"You carry {disk} to {disk.target_node} meanwhile, which adds to the downtime." for disk in disks if disk.target_node != disk.node]
+    notes = [
+        f"You carry {disk} to {disk.target_node} meanwhile. That adds to the downtime, and requests will fail."
+        for disk in disks
+        if disk.target_node != disk.node
+    ]
     if changed := ", ".join(f"{disk.mount} (now {disk.top})" for disk in disks if disk.top != _TOP_ON_TALOS):
         reset = f"Talos gives the top folder of {changed} to root with mode 755, so only root can create files directly in it"
         return warn(reset, "let the app write only to folders below it", **{FOR_THE_QUESTION: " ".join([*notes, f"{reset}."])})

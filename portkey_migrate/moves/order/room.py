@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
+from portkey_migrate.apps.workloads.admission import demands_of
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.sizes import GIB, MIB
@@ -186,15 +187,17 @@ class Room:
             return
         for pod in self.needs.apps[app].on_talos:
             if self.talos.free and pod.machines.isdisjoint(self.talos.free):
-                raise self._lacks_machine(app, sorted(pod.machines))
+                raise self._lacks_machine(app, pod)
         self.prepare(app)
         self.k3s.remove((_COPIES, app))
         self.talos.remove((_COPIES, app))
         self.talos.add((PODS, app), self.needs.apps[app].on_talos)
 
-    def _lacks_machine(self, app: str, machines: Sequence[str]) -> ObstacleError:
+    def _lacks_machine(self, app: str, pod: Pod) -> ObstacleError:
+        machines = sorted(pod.machines)
+        demands = ", ".join(demand for pods in self.needs.assignment.pods_of(pod.workload)[:1] for demand in demands_of(pods.spec))
         stand_in = ["let another machine stand for it (`node-names`)"] if self.needs.can_rename(app) else []
-        ways = [*stand_in, "give another machine the labels or the role", "change the selector of the app"]
+        ways = [*stand_in, "give another machine the labels or the role", f"change the selector of the app ({demands or 'none'})"]
         if not machines:
             return ObstacleError(f"{app} needs labels, taints or devices that no machine of Talos has", *ways)
         what = f"{app} needs the labels or devices of {listed(machines)}"

@@ -118,7 +118,7 @@ def switch_unconfirmed(moving: OpenTransition | None) -> bool:
 def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransition | None, end: RollbackEnd | None) -> str:
     """How the app can be rolled back. It says nothing about data, because that needs a recorded check."""
     if moving is not None and moving.transition.direction == "back":
-        return "rollback is running"
+        return "a rollback has begun"
     if snapshot.means(subject, "one_way") or snapshot.finish:
         return "not possible"
     if serves == "Talos":

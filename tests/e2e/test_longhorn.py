@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
 from tests.e2e.site import hardware, platforms
-from tests.e2e.site.waiting import Repeated
+from tests.e2e.site.waiting import Repeated, wait_for
 
 MANAGER, NAMESPACE = "instance-manager-barn", "--namespace=longhorn-system"
 LOOKS_BEFORE_THE_RELEASE = 8
@@ -64,7 +64,8 @@ def convert_barn(home, *, other_replica_fails, **options):
     finally:
         longhorn.stop()
     assert looks == [[None]] * LOOKS_BEFORE_THE_RELEASE
-    assert pods_on_barn(k3s, "longhorn-system") == []
+    # The object of an evicted Pod outlasts its containers for a moment.
+    assert {pod["status"]["phase"] for pod in pods_on_barn(k3s, "longhorn-system")} <= {"Succeeded", "Failed"}
     return output
 
 
@@ -86,6 +87,7 @@ def lose_the_other_replica_during_the_drain(home):
 
 def leave_k3s_once_the_replica_is_healthy(home):
     """This drain finds only the instance manager. The test ends before Talos is installed."""
+    wait_for("the removal of the evicted Pod", lambda: not pods_on_barn(home.source, "longhorn-system"))
     start_longhorn(home.source)
     convert_barn(home, other_replica_fails=False, kill_when=lambda: "Switch barn off" in " ".join(home.questions), status=-signal.SIGKILL)
 

@@ -220,6 +220,13 @@ def test_finish_says_that_files_kept_on_talos_are_the_only_copy(home, monkeypatc
     assert warning.startswith("This deletes shop/data/kept, the only copy")
 
 
+@pytest.mark.parametrize(("nodes", "staying"), [({}, 2), ({"shed": SimpleNamespace(new=None)}, 1)])
+def test_finish_lists_no_kept_files_of_a_converted_machine(home, monkeypatch, nodes, staying):
+    monkeypatch.setattr(finish, "kept_files", lambda _: [Ref(side, KEPT_FILES, "shop", "data/kept") for side in ("source", "target")])
+    finisher = SimpleNamespace(_apps=list, plan=SimpleNamespace(nodes=nodes), subjects=SimpleNamespace(find=str, inventory=str))
+    assert len([*finish.Finisher._in_the_clusters(finisher, [], home.context())]) == staying
+
+
 def test_failed_comparison_is_asked_about_once(home):
     home.move().talos.errors["Secret"] = 500
     rollback = home.rollback()

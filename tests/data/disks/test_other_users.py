@@ -25,6 +25,7 @@ def test_talos_mounts_no_disk_that_k3s_would_mount_at_its_next_start(output, pas
     context.systems["hosts"].read = lambda _: Observation(mounts.parse(output))
     names = [item.name for item in recipes(context)[0]]
     before_the_mount = names[names.index("mount-on-talos:strong/mnt/disk") - 1]
+    assert before_the_mount == "data-disks-are-disconnected"
     assert check_by_id(before_the_mount).run(context).passes == passes
 
 

@@ -184,11 +184,10 @@ class VolSync(Controller):
         trigger = replication["spec"].get("trigger") or {}
         # The tag is read at the end, so the backup with a tag may have begun before its request (facts/volsync#trigger-during-a-sync).
         tag = trigger.get("manual")
-        duration = now - int(run.started_at)  # facts/volsync#start-of-a-sync
         status = {
             "lastSyncTime": timestamp(now),
             "lastSyncStartTime": None,
-            "lastSyncDuration": f"{duration // 60:g}m{duration % 60:g}s" if duration >= 60 else f"{duration:g}s",  # noqa: PLR2004 (Go's way of writing a duration)
+            "lastSyncDuration": go_duration(now - int(run.started_at)),  # facts/volsync#start-of-a-sync
             "lastManualSync": tag or None,
             "latestMoverStatus": {"result": "Successful", "logs": logs},
         }
@@ -351,3 +350,9 @@ def _mover_spec(key: Key) -> Object:
     if key[0] == _SOURCE:
         spec["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": _job_name(key)}}]
     return spec
+
+
+def go_duration(seconds: float) -> str:
+    """Go writes no exponent, however small the rest of a minute is."""
+    minutes, rest = divmod(round(seconds, 4), 60)
+    return f"{minutes:g}m{round(rest, 4):g}s".removeprefix("0m")

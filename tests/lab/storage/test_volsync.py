@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.lab.controllers import jobs
+from portkey_migrate.lab.controllers.volsync import go_duration
 from portkey_migrate.lab.objects.store import timestamp
 from portkey_migrate.lab.storage.restic import Repository
 from portkey_migrate.lab.world import Simulation
@@ -243,3 +244,7 @@ def test_mover_reads_a_copy_of_the_volume_and_cleans_up(operator: Operator, worl
 )
 def test_schedule_returns_its_next_time(schedule: str, after: str, due: str) -> None:
     assert jobs.next_time(schedule, datetime.fromisoformat(after).timestamp()) == datetime.fromisoformat(due).timestamp()
+
+
+def test_duration_is_written_as_go_does() -> None:
+    assert [*map(go_duration, (180.00002, 180.0001, 62.5, 7))] == ["3m0s", "3m0.0001s", "1m2.5s", "7s"]

@@ -12,6 +12,7 @@ from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.gitops.flux.objects import RELEASE, deployer_of
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.storage.volsync import (
+    SECRET_FIELD,
     is_deployed_by_flux,
     is_idle,
     last_sync_start,
@@ -43,7 +44,6 @@ _RETAIN = 'commit to its values: replicationSource: {retain: {last: "3", daily: 
 _NEVER_BACKED_UP = "no backup by VolSync was found, so only this move keeps an earlier version of its data"
 _BACK_UP = "commit a ReplicationSource for the app"
 _REPOSITORY = "RESTIC_REPOSITORY"
-_SECRET = "spec.restic.repository"  # noqa: S105 (the field that names it)
 _OTHER_MOVER = "its mover is not restic"
 _FIRST_SYNC_WITHIN = 600.0  # seconds after the creation of a ReplicationSource (facts/volsync#first-sync)
 
@@ -198,7 +198,7 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
     """On neither cluster does another ReplicationSource of its namespace write to the app's repository: each would prune the other."""
     if not uses_restic(source):
         return skip(_OTHER_MOVER)
-    repository = _repository(context, "source", ref.namespace, value_at(source, _SECRET))
+    repository = _repository(context, "source", ref.namespace, value_at(source, SECRET_FIELD))
     if repository is None:
         return unknown(f"the repository of {ref.name} is not known: its Secret has no {_REPOSITORY}", cluster="source")
     other_writers = [
@@ -206,7 +206,7 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
         for side in ("source", "target")
         for other in context.list(side, "ReplicationSource", ref.namespace)
         if (side, other["metadata"]["name"]) != ("source", ref.name)
-        and _repository(context, side, ref.namespace, value_at(other, _SECRET)) == repository
+        and _repository(context, side, ref.namespace, value_at(other, SECRET_FIELD)) == repository
     ]
     values = {"value": 1 + len(other_writers), "threshold": 1, "cluster": "both"}
     if other_writers:
@@ -252,13 +252,13 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     """The name of each ReplicationSource, with the HMACs of its repository paths on the source and on the target."""
     namespaces = context.inventory.namespaces if context.inventory is not None else ("",)
     for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
-        meta, secret = replication_source["metadata"], str(value_at(replication_source, _SECRET) or "")
+        meta, secret = replication_source["metadata"], str(value_at(replication_source, SECRET_FIELD) or "")
         inventory = context.inventory
         if inventory is not None and not inventory.owns_whole_namespaces and f"{meta['namespace']}/{meta['name']}" not in inventory.backups:
             continue  # it belongs to another app of the namespace
         source = _repository(context, "source", meta["namespace"], secret)
         on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}
-        named = value_at(on_target, _SECRET) or secret_on_target(context, meta["namespace"], secret)
+        named = value_at(on_target, SECRET_FIELD) or secret_on_target(context, meta["namespace"], secret)
         target = _repository(context, "target", meta["namespace"], str(named))
         if source and target:
             yield f"{meta['namespace']}/{meta['name']}", source, target

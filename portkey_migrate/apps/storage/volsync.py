@@ -184,7 +184,7 @@ def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref
 # ---- backups on a target without a GitOps engine ----
 
 _REPOSITORY = "RESTIC_REPOSITORY"
-_SECRET = "spec.restic.repository"  # noqa: S105 (a field path)
+SECRET_FIELD = "spec.restic.repository"  # noqa: S105 (a field path)
 #: With these, Flux leaves an object as it is (facts/flux#drift).
 NOT_RECONCILED = {
     f"metadata.annotations.{escape_key(key)}": "disabled"
@@ -250,8 +250,8 @@ class CopyBackupSchedule(CopyObject):
     def content(self, context: Context) -> Fields:
         """Leaves out the trigger of the safety backup, which would switch the schedule off (facts/volsync#manual-trigger)."""
         content = {path: value for path, value in super().content(context).items() if not (path == MANUAL and str(value).startswith("pm-"))}
-        if content.get(_SECRET):
-            content[_SECRET] = secret_on_target(context, self.namespace, content[_SECRET])
+        if content.get(SECRET_FIELD):
+            content[SECRET_FIELD] = secret_on_target(context, self.namespace, content[SECRET_FIELD])
         return content | (NOT_RECONCILED if is_deployed_by_flux(context) else {})
 
 

@@ -90,8 +90,8 @@ class Needs:
         return frozenset(name for name, node in self._k3s_nodes.items() if not is_node_ready(node))
 
     @cached_property
-    def cordoned(self) -> frozenset[str]:
-        """Their room and their replicas do not count on K3s."""
+    def unusable(self) -> frozenset[str]:
+        """The machines that are cordoned or not Ready. Their room and their replicas do not count on K3s."""
         return self.not_ready | {name for name, node in self._k3s_nodes.items() if value_at(node, "spec.unschedulable")}
 
     @cached_property
@@ -138,7 +138,7 @@ class Needs:
     @cached_property
     def open_machines(self) -> tuple[frozenset[str], frozenset[str]]:
         """The machines of K3s and of Talos that take a Pod without tolerations."""
-        return _allowed({}, self._k3s_nodes.items()) - self.cordoned, _allowed({}, self._talos_nodes.items())
+        return _allowed({}, self._k3s_nodes.items()) - self.unusable, _allowed({}, self._talos_nodes.items())
 
     # ---- Pods ----
 
@@ -168,7 +168,7 @@ class Needs:
             for pod in self._pods_of(workload):
                 node = pod["spec"].get("nodeName", "")
                 machines = frozenset([node]) if node and device_of(pod) else _allowed(pod, self._k3s_nodes.items())
-                yield Pod(workload, requests_of(pod), machines - self.cordoned, node)
+                yield Pod(workload, requests_of(pod), machines - self.unusable, node)
 
     def can_rename(self, app: str) -> bool:
         """An app from GitOps keeps the names of nodes that Git has."""
@@ -176,7 +176,7 @@ class Needs:
         return all(key.kind.startswith("HelmChart") for key in deployers)
 
     def _for_talos(self, app: str, workload: ObjectKey, pod: Object) -> Object:
-        """Each running Pod has a `nodeName`. Only that of its template binds it."""
+        """A Pod as Talos gets it. Each running Pod has a `nodeName`, so only that of its template binds it to a machine."""
         name = next((pods.spec.get("nodeName") for pods in self.assignment.pods_of(workload)), None)
         pod = {**pod, "spec": {**pod["spec"], "nodeName": None, **({"nodeSelector": {HOSTNAME: name}} if name else {})}}
         return renamed("Pod", pod, self.plan.node_names) if self.plan.node_names and self.can_rename(app) else pod

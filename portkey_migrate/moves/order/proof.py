@@ -110,11 +110,11 @@ class _Walk:
         return (subject, state) in self._done or self.reached_before(subject, state)
 
     def _never_committed(self) -> str:
-        """If everything moves at once, no machine waits for a commit, and none leaves K3s here."""
+        """A warning about the apps that keep a machine in K3s, because they have data on it and no phase commits them."""
         converted = self.needs.k3s.keys() - self._room.k3s.free.keys()
         with_data = (name for name, app in self.needs.apps.items() if any(data.machines & converted for data in app.data))
         apps = [app for app in with_data if not self._reached(f"app/{app}", "committed")]
-        return f"no phase commits {listed(apps)}, so a machine with such data waits until you do" if apps else ""
+        return f"no phase commits {listed(apps)}, so the machines with their data stay in K3s until you commit them" if apps else ""
 
     def _two_control_planes(self) -> str:
         joins = [*self._control_planes.values()] if not self.needs.joined else []

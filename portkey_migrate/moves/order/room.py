@@ -123,7 +123,7 @@ class Room:
 
     def kept_by(self, machine: str) -> dict[str, str]:
         """The apps whose data keeps a machine in K3s, each with some of that data. Longhorn needs only one healthy replica."""
-        staying = self.k3s.free.keys() - {machine} - self.needs.cordoned
+        staying = self.k3s.free.keys() - {machine} - self.needs.unusable
         data = ((app, data) for app in sorted(self.uncommitted) for data in self.needs.apps[app].data if machine in data.machines)
         return {app: data.what + _of_replicas(data.replicas) for app, data in data if staying.isdisjoint(data.replicas or ())}
 

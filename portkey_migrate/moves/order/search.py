@@ -212,7 +212,7 @@ def _apps_in_the_way(begun: _Begun) -> list[int]:
 
 
 def _obstacle(order: Order, needs: Needs) -> str:
-    """The search does not know the roles yet, and an app can select them."""
+    """Where an order stops; "" if it works. Unlike the search, this knows the final roles of the machines, which an app can select."""
     nodes = {name: replace(node, becomes="controlplane" if name in order.control_planes else "worker") for name, node in needs.plan.nodes.items()}
     room, subject = Room.at_first(replace(needs, plan=replace(needs.plan, nodes=nodes))), ""
     try:

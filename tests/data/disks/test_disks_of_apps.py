@@ -11,7 +11,7 @@ import yaml
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.commands.inspection.contents import Contents
-from portkey_migrate.commands.inspection.files import app_entry
+from portkey_migrate.commands.inspection.files import app_entry, migration
 from portkey_migrate.commands.inspection.folders import refusals
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.session.recovery.from_snapshots import find_snapshot_set
@@ -103,6 +103,11 @@ def test_answers_to_the_questions_of_init_suffice_for_a_disk(tmp_path):
     answer(tmp_path)
     context = context_of(home, load(tmp_path), "fetcher", hosts=hosts_with(PLACE))
     assert (context.app.method, [disk.target_node for disk in context.inventory.disks]) == ("handover", ["small"])
+
+
+def test_init_writes_the_version_of_an_existing_talos_for_talosctl():
+    home = home_with_objects(OBJECTS, [manifest("Node//cellar", {}, status={"nodeInfo": {"osImage": "Talos (v1.12.7)"}})])
+    assert yaml.safe_load(migration(home))["target"]["talos"] == "v1.12.7"
 
 
 def test_folders_inside_each_other_move_with_one_disk():

@@ -11,7 +11,9 @@ from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
 #: `make test` has no time for these journals, so `make test-lab SUITE=moves` reads them.
-READ_WITH_THE_MOVES = [point for point in replay.points() if point.release == "92156944" and point.name not in ("downtime", "installed")]
+READ_WITH_THE_MOVES = [
+    point for point in replay.points() if point.release in ("92156944", "fefa409d") and point.name not in ("downtime", "installed")
+]
 
 
 def files_of(state):

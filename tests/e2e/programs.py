@@ -26,6 +26,7 @@ REPOSITORY = HERE.parents[1]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "portkey-migrate", "e2e")
 
 KUBERNETES = "1.34.3"
+CILIUM = re.findall(r"github.com/cilium/cilium v(\S+)", (HERE / "go/cilium/go.mod").read_text())[0]
 CONDA_PACKAGES = (
     f"kubernetes-server={KUBERNETES}",
     f"kubernetes-client={KUBERNETES}",
@@ -36,7 +37,9 @@ CONDA_PACKAGES = (
     "traefik=3",
 )
 DEBIAN_PACKAGES = (
+    "bpftool",
     "busybox-static",
+    "clang-19",
     "containerd",
     "containernetworking-plugins",
     "crun",
@@ -83,15 +86,21 @@ SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
 
 #: The module in `go/` and the package of each program that shares a module with others. Any other module has the name of its program.
 SHARED_MODULES = {
+    "cilium-agent": ("cilium", "github.com/cilium/cilium/daemon"),
+    "cilium-cni": ("cilium", "github.com/cilium/cilium/plugins/cilium-cni"),
+    "cilium-dbg": ("cilium", "github.com/cilium/cilium/cilium-dbg"),
+    "cilium-health-responder": ("cilium", "github.com/cilium/cilium/cilium-health/responder"),
+    "cilium-operator-generic": ("cilium", "github.com/cilium/cilium/operator"),
     "machined": ("talos", "github.com/siderolabs/talos/internal/app/machined"),
     "metallb-controller": ("metallb", "go.universe.tf/metallb/controller"),
     "metallb-speaker": ("metallb", "go.universe.tf/metallb/speaker"),
     "talos-init": ("talos", "github.com/siderolabs/talos/internal/app/init"),
     "talos-installer": ("talos", "github.com/siderolabs/talos/cmd/installer"),
 }
-#: Optimising the largest modules would take longer than it saves in the tests. The tags are those of Talos' Makefile.
+#: Optimising the largest modules would take longer than it saves in the tests. The tags are those of each project's Makefile.
 UNOPTIMISED = "-gcflags=all=-N -l -dwarf=false"
 BUILD_FLAGS = {
+    "cilium": (UNOPTIMISED, "-tags=ipam_provider_operator", f"-ldflags=-s -w -X github.com/cilium/cilium/pkg/version.ciliumVersion={CILIUM}"),
     "cloudnative-pg": (UNOPTIMISED,),
     "kine": (UNOPTIMISED,),
     "kustomize-controller": (UNOPTIMISED,),
@@ -100,10 +109,20 @@ BUILD_FLAGS = {
 }
 #: These take longer to build than a sample takes to run, so no sample has a test of them.
 IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "metallb-controller", "metallb-speaker", "talos-init", "talos-installer")
-#: The module and the file with the manifest of a program's release. It is installed as `release.yaml` beside the program.
+#: The module of a program, and those of its files and folders that are installed beside the program, by the names that they get there.
 RELEASES = {
-    "cloudnative-pg": ("github.com/cloudnative-pg/cloudnative-pg", "releases/cnpg-{version}.yaml"),
-    "metallb-controller": ("go.universe.tf/metallb", "config/manifests/metallb-native.yaml"),
+    "cilium-agent": (
+        "github.com/cilium/cilium",
+        {
+            "bpf": "bpf",
+            "chart": "install/kubernetes/cilium",
+            "cni-uninstall.sh": "plugins/cilium-cni/cni-uninstall.sh",
+            "init-container.sh": "images/cilium/init-container.sh",
+            "install-plugin.sh": "plugins/cilium-cni/install-plugin.sh",
+        },
+    ),
+    "cloudnative-pg": ("github.com/cloudnative-pg/cloudnative-pg", {"release.yaml": "releases/cnpg-{version}.yaml"}),
+    "metallb-controller": ("go.universe.tf/metallb", {"release.yaml": "config/manifests/metallb-native.yaml"}),
 }
 
 
@@ -206,7 +225,9 @@ def _build(name: str) -> None:
         if name in RELEASES:
             listing = ["go", "list", "-m", "-f", "{{.Dir}} {{.Version}}", RELEASES[name][0]]
             source, _, version = subprocess.run(listing, cwd=module, capture_output=True, text=True, check=True).stdout.strip().rpartition(" v")
-            shutil.copyfile(Path(source, RELEASES[name][1].format(version=version)), folder / "release.yaml")
+            for new_name, path in RELEASES[name][1].items():
+                original = Path(source, path.format(version=version))
+                (shutil.copytree if original.is_dir() else shutil.copyfile)(original, folder / new_name)
 
     _install_once(_go_folder(name), f"{name} from its Go module", build)
 

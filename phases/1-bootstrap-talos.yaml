@@ -11,7 +11,7 @@ do:
   - task: bootstrap-etcd # once, on metal2
   - task: install-cilium # nodes become ready only with a network
     run:
-      - [helm, upgrade, --install, cilium, cilium, --repo, "https://helm.cilium.io", --version, 1.18.10, --namespace, kube-system, --values, "{plan}/talos/cilium.yaml", --kube-context, "{target}", --wait]
+      - [helm, upgrade, --install, cilium, cilium, --repo, "https://helm.cilium.io", --version, 1.20.5, --namespace, kube-system, --values, "{plan}/talos/cilium.yaml", --kube-context, "{target}", --wait]
       - [kubectl, --context, "{target}", apply, --server-side, --filename, "{plan}/talos/load-balancer.yaml"]
     done: [kubectl, --context, "{target}", get, ciliumloadbalancerippool/temporary, ciliuml2announcementpolicy/all] # applied last
     timeout: 15m

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.product import INGRESS_CONTROLLERS
+from portkey_migrate.core.model.versions import DATE, VERSIONS
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.recipes import all_at_once
@@ -16,6 +17,9 @@ _HEAD = """# What `migrate` supports
 Generated from the code by `make docs`. Do not edit this page.
 """
 _STATES = "`migrate advance` stops at each gate."
+_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
+A component has the number of its chart. The last column has the newest whose program [has run in `make e2e`](limits.md#what-has-run-for-real).
+`migrate lint` names newer versions of a plan in one line, which is no warning."""
 
 #: What is true in each state of each kind.
 _MEANINGS = {
@@ -97,6 +101,7 @@ def page() -> str:
     ]
     states = [row for kind in kinds.KINDS for row in _states(kind)]
     meanings = [(f"`{name}`", f"`{state}`", meaning) for name in kinds.KINDS for state, meaning in _MEANINGS[name].items()]
+    versions = [(name, row.proposed, row.program, row.has_run or "none") for name, row in VERSIONS.items()]
     clusters = "The key `{}:` of a cluster in `phases/migration.yaml`."
     parts = [
         _HEAD.strip(),
@@ -107,6 +112,7 @@ def page() -> str:
         _table("Tasks", "The item `task: NAME` of a phase.", "task | what it does | a rollback", tasks),
         _table("GitOps engines", clusters.format("gitops"), "product | what happens", _products(platforms.GITOPS_ENGINES)),
         _table("Ingress controllers", clusters.format("ingress"), "product | what happens", controllers),
+        _table("Versions", _VERSIONS, "product | proposed | its program, if the number differs | has run", versions),
     ]
     return "\n\n".join(parts) + "\n"
 

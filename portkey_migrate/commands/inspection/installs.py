@@ -177,7 +177,9 @@ def _install(release: Release, home: Home) -> dict[str, Any]:
     """The keys of the task that installs a release."""
     component, in_namespace = release.component, [*_KUBECTL, f"--namespace={release.namespace}"]
     if component.manifests and release.origin is None:
-        apply = [[*_KUBECTL, "apply", "--server-side", "--kustomize", folder] for folder in component.manifests]
+        apply = [
+            [*_KUBECTL, "apply", "--server-side", "--kustomize", folder.format(version=component.versions.proposed)] for folder in component.manifests
+        ]
         return {
             "run": apply,
             "done": [*_KUBECTL, "wait", "--for=condition=Established", "crd/volumesnapshots.snapshot.storage.k8s.io", "--timeout=5s"],

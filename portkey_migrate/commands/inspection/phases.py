@@ -12,6 +12,7 @@ from portkey_migrate.commands.inspection.installs import Item
 from portkey_migrate.commands.inspection.products import ingress_services
 from portkey_migrate.core.model import EXPORTED
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
 
@@ -20,7 +21,6 @@ TALOS_RUNS = "talos-runs"
 _APPS_IN_A_ROW = 4
 _SIDE_BY_SIDE = "The apps move one after the other, and soak side by side. The last row commits them."
 _KUBECTL = ("kubectl", "--context", "{target}")
-_CILIUM = "1.18.10"  # facts/platform-components#cilium-on-talos
 
 Row = Item | list[Item]
 
@@ -113,8 +113,8 @@ def _network(home: Home, first: str) -> Iterator[Row]:
     """Creates the cluster on the first machine, and gives it a network."""
     yield Item({"task": "bootstrap-etcd"}, f"once, on {first}")
     cilium = [
-        "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", _CILIUM, "--namespace", "kube-system",
-        "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
+        "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", VERSIONS["cilium"].proposed,
+        "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
     ]  # fmt: skip
     pool = [*_KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
     yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.names import ARGOCD, CEPH_RBD, LOCAL_PATH, is_
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
+from portkey_migrate.core.model.versions import VERSIONS, Versions
 
 # ---- the charts that install products on Talos ----
 # The charts and their repositories are those that each project documents. Where K3s runs a chart itself, `migrate init` uses that release.
@@ -26,13 +27,16 @@ class Component(NamedTuple):
     name: str  # of the product, the Helm release, its namespace and the task
     repository: str = ""  # "": it is installed only if K3s names its repository
     chart: str = ""  # "": as `name`
-    version: str = ""
     overrides: tuple[tuple[str, Any, str], ...] = ()  # the path, the value and the reason of what Talos needs, whatever K3s has
     without_release: tuple[tuple[str, Any], ...] = ()  # values with which the chart does what the manifests of the product do
     privileged: bool = False  # its Pods use the host, which Talos allows only in a namespace with a label
     why: str = ""  # a comment in the plan
     manifests: tuple[str, ...] = ()  # folders for `kubectl apply --kustomize`, instead of a chart
     definitions: str = ""  # its custom resources, which a chart of the operator can need before it installs them
+
+    @property
+    def versions(self) -> Versions:
+        return VERSIONS.get(self.chart or self.name, Versions(""))
 
 
 #: The components that create volumes.
@@ -45,36 +49,32 @@ _AS_ON_K3S = """
 """
 #: In the order in which they are installed.
 COMPONENTS = (
-    Component("metrics-server", "https://kubernetes-sigs.github.io/metrics-server/", version="3.12.2",
+    Component("metrics-server", "https://kubernetes-sigs.github.io/metrics-server/",
               overrides=(("args", ["--kubelet-insecure-tls"], "the kubelets of Talos sign their certificates themselves"),)),
-    Component("metallb", "https://metallb.github.io/metallb", version="0.15.2", privileged=True, why="gives Services an address",
+    Component("metallb", "https://metallb.github.io/metallb", privileged=True, why="gives Services an address",
               overrides=(("speaker.ignoreExcludeLB", True, "Talos excludes control planes by a label"),)),
-    Component("local-path-provisioner", "https://charts.containeroo.ch", version="0.0.35", privileged=True,
+    Component("local-path-provisioner", "https://charts.containeroo.ch", privileged=True,
               overrides=(("nodePathMap", _TALOS_PATHS, "Talos allows to write only below /var"),),
               without_release=(("storageClass.provisionerName", "rancher.io/local-path"), ("storageClass.defaultClass", True))),
-    Component("nfs-subdir-external-provisioner",
-              "https://kubernetes-sigs.github.io/nfs-subdir-external-provisioner/", version="4.0.18", privileged=True),
-    Component("csi-driver-nfs", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts",
-              version="4.13.0", privileged=True),
-    Component("longhorn", "https://charts.longhorn.io", version="1.10.2", privileged=True,
+    Component("nfs-subdir-external-provisioner", "https://kubernetes-sigs.github.io/nfs-subdir-external-provisioner/", privileged=True),
+    Component("csi-driver-nfs", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts", privileged=True),
+    Component("longhorn", "https://charts.longhorn.io", privileged=True,
               why="needs the Talos extensions iscsi-tools and util-linux-tools"),
     Component("snapshot-controller", manifests=(
-        "https://github.com/kubernetes-csi/external-snapshotter/client/config/crd?ref=v8.2.0",
-        "https://github.com/kubernetes-csi/external-snapshotter/deploy/kubernetes/snapshot-controller?ref=v8.2.0",
+        "https://github.com/kubernetes-csi/external-snapshotter/client/config/crd?ref={version}",
+        "https://github.com/kubernetes-csi/external-snapshotter/deploy/kubernetes/snapshot-controller?ref={version}",
     ), why="snapshots of volumes, which VolSync needs"),
-    Component("volsync", "https://backube.github.io/helm-charts/", version="0.14.0"),
-    Component("cert-manager", "https://charts.jetstack.io", version="v1.19.3", overrides=(("installCRDs", True, "Talos lacks the definitions"),),
+    Component("volsync", "https://backube.github.io/helm-charts/"),
+    Component("cert-manager", "https://charts.jetstack.io", overrides=(("installCRDs", True, "Talos lacks the definitions"),),
               definitions="https://github.com/cert-manager/cert-manager/releases/download/{version}/cert-manager.crds.yaml"),
-    Component("external-secrets", "https://charts.external-secrets.io", version="0.20.4"),
-    Component("sealed-secrets", "https://bitnami.github.io/sealed-secrets", version="2.18.5",
+    Component("external-secrets", "https://charts.external-secrets.io"),
+    Component("sealed-secrets", "https://bitnami.github.io/sealed-secrets",
               without_release=(("fullnameOverride", "sealed-secrets-controller"),)),
     *map(Component, _AS_ON_K3S.split()),
-    Component("traefik", "https://traefik.github.io/charts", version="34.2.0"),
-    Component("ingress-nginx", "https://kubernetes.github.io/ingress-nginx", version="4.14.3"),
-    Component("argocd", "https://argoproj.github.io/argo-helm", "argo-cd", "9.4.1",
-              why="without Applications, so it deploys nothing yet"),
-    Component("flux-system", "https://fluxcd-community.github.io/helm-charts", "flux2", "2.17.2",
-              why="without a GitRepository, so it deploys nothing yet"),
+    Component("traefik", "https://traefik.github.io/charts"),
+    Component("ingress-nginx", "https://kubernetes.github.io/ingress-nginx"),
+    Component("argocd", "https://argoproj.github.io/argo-helm", "argo-cd", why="without Applications, so it deploys nothing yet"),
+    Component("flux-system", "https://fluxcd-community.github.io/helm-charts", "flux2", why="without a GitRepository, so it deploys nothing yet"),
 )  # fmt: skip
 
 

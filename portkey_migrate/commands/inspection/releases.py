@@ -69,7 +69,7 @@ def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> 
     """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
     chart = component.chart or component.name
     namespace = next((key.namespace for key in workloads if key.namespace != "kube-system" or chart == "sealed-secrets"), component.name)
-    version, folder = _version_in_labels(chart, workloads, home) or component.version, home.charts.get(chart, "")
+    version, folder = _version_in_labels(chart, workloads, home) or component.versions.proposed, home.charts.get(chart, "")
     values = home.values_in_git(f"{folder}/values.yaml") if folder else None
     release = Release(component, component.name, namespace, chart, component.repository, version, workloads, folder=folder, values=values or {})
     config = ObjectKey("HelmChartConfig", "kube-system", chart)

@@ -17,6 +17,7 @@ class Faults(NamedTuple):
     warnings: Sequence[str]
     tasks_without_commands: Sequence[str]
     products: str
+    untried_versions: Sequence[str] = ()  # no warnings: an operator cannot mend them
 
     def names(self) -> list[str]:
         return list(self.warnings)
@@ -31,6 +32,7 @@ class Faults(NamedTuple):
             "tasks_without_commands": list(self.tasks_without_commands),
             "not_built": [],  # an earlier release printed it
             "products": self.products,
+            "untried_versions": list(self.untried_versions),
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
@@ -38,5 +40,8 @@ class Faults(NamedTuple):
         if self.tasks_without_commands:
             names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
             out.append(Line(f"these tasks need `run` and `done` before their turn: {names}", prefix="· "))
+        if self.untried_versions:
+            names = ", ".join(self.untried_versions)
+            out.append(Line(f"newer than any version that `migrate` was tested with: {names}", prefix="· "))
         warnings = f", {count(len(self.warnings), 'warning')}" if self.warnings else ""
         return [*out, Line(f"plan {self.plan}: {count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface, ip_network
 
 from portkey_migrate.core.model.plan import Node, Plan
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 
 #: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
 _KUBERNETES: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
-PROPOSED_TALOS = "v1.12.11"
 _DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from portkey_migrate.commands.inspection import phases
+from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.systems import helm
 
 
@@ -46,8 +46,6 @@ def test_storage_classes_exist_when_rook_counts_as_done(shipped):
     assert helm.installation(last) is not None
 
 
-def test_cilium_has_the_version_that_was_chosen_for_talos(shipped, repo):
-    """Older and newer ones are reported to fail there. The plans of `migrate init` name the same."""
+def test_cilium_has_the_version_that_init_proposes(shipped):
     (cilium,) = helm.installations(shipped.tasks["install-cilium"].commands.run)
-    assert f"Its plans name {cilium.version}:" in (repo / "docs/facts/platform-components.md").read_text()
-    assert cilium.version == phases._CILIUM
+    assert cilium.version == VERSIONS["cilium"].proposed

@@ -11,6 +11,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.plan_faults import Faults
 from portkey_migrate.core.model import Plan, aliases, products
 from portkey_migrate.core.model.tasks import method_text
+from portkey_migrate.core.model.versions import newer_than_has_run
 from portkey_migrate.journal.read import load
 
 ONLY_WARNINGS = 4
@@ -29,8 +30,19 @@ def command(strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FB
     plan_duration.save(plan)
     warnings = [*rules.lint(plan), *_changed_methods(plan, shared)]
     without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
-    printing.result(Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms)), shared.output)
+    printing.result(
+        Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms), _untried_versions(plan)), shared.output
+    )
     return ONLY_WARNINGS if strict and warnings else 0
+
+
+def _untried_versions(plan: Plan) -> list[str]:
+    from portkey_migrate.systems import helm
+
+    of_cluster = [(name, plan.target.facts.get(name, "")) for name in ("talos", "kubernetes")]
+    installations = helm.installations(command for task in plan.tasks.values() for command in task.commands.run)
+    of_charts = [(installation.chart.rpartition("/")[2], installation.version) for installation in installations]
+    return newer_than_has_run([*of_cluster, *of_charts])
 
 
 def _changed_methods(plan: Plan, shared: run_command.SharedOptions) -> Iterator[str]:

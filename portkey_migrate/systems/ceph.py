@@ -9,7 +9,8 @@ from __future__ import annotations
 import errno
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, cast
 
 from portkey_migrate.core.cluster.context import Context
@@ -17,6 +18,7 @@ from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused,
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.ports import Authorization, CommandResult, RunCommand, System
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
+from portkey_migrate.systems.output import parsing
 
 CONNECT = "5"  # seconds to reach a monitor; the default is 300
 _TIMEOUT = 45.0  # a command can wait 30 s for the lock of a dead client
@@ -48,10 +50,9 @@ class Ceph(System):
                 return Observation(None)
             return Observation({"address": ref.name}, "listed", ref.name) if _address(ref.name) in self._listed() else Observation(None)
         image, _, snapshot = ref.name.partition("@")
-        for one in self._json([*self._rbd, "snap", "ls", _image_spec(ref.namespace, image)], f"snapshots of {image}", may_be_gone=True):
-            if one["name"] == snapshot:
-                return Observation({"name": snapshot}, str(one["id"]), str(one["id"]))
-        return Observation(None)
+        with self._json([*self._rbd, "snap", "ls", _image_spec(ref.namespace, image)], f"snapshots of {image}", may_be_gone=True) as snapshots:
+            id_ = next((str(found["id"]) for found in snapshots if found["name"] == snapshot), "")
+        return Observation({"name": snapshot}, id_, id_) if id_ else Observation(None)
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         argv = self._argv(change)
@@ -67,16 +68,18 @@ class Ceph(System):
 
     def watchers(self, pool: str, image: str) -> Sequence[str]:
         """The addresses of the clients that have an image open."""
-        reply = self._json([*self._rbd, "status", _image_spec(pool, image)], f"watchers of {image}")
-        return [_address(watcher["address"]) for watcher in reply.get("watchers", [])]
+        with self._json([*self._rbd, "status", _image_spec(pool, image)], f"watchers of {image}") as status:
+            return [_address(watcher["address"]) for watcher in status["watchers"]]
 
     def image_id(self, pool: str, image: str) -> str:
-        return str(self._json([*self._rbd, "info", _image_spec(pool, image)], f"image {image}").get("id", ""))
+        with self._json([*self._rbd, "info", _image_spec(pool, image)], f"image {image}") as info:
+            return str(info["id"])
 
     def changed_bytes(self, pool: str, image: str, *, since: str) -> int:
         """An upper limit of what was written since a snapshot: an extent also counts if its bytes are equal (facts/ceph#measuring-changes)."""
         argv = [*self._rbd, "diff", "--from-snap", _checked(since), _image_spec(pool, image)]
-        return sum(int(extent["length"]) for extent in self._json(argv, f"what was written to {image}"))
+        with self._json(argv, f"what was written to {image}") as extents:
+            return sum(int(extent["length"]) for extent in extents)
 
     def may_unlist(self) -> Authorization:
         """Whether our client may remove entries from the blocklist."""
@@ -103,16 +106,20 @@ class Ceph(System):
         ran = self._run([*self._ceph, "--connect-timeout", CONNECT, "osd", "blocklist", "ls", "--format", "json"], _TIMEOUT)
         if ran.code:
             raise Unreachable(f"the blocklist cannot be read: {_error_line(ran)}", hint="migrate preflight")
-        listed, _end = json.JSONDecoder().raw_decode(ran.stdout.strip() or "[]")
-        return {str(one["addr"]) for one in listed}
+        with parsing("the blocklist", "ceph", ran.stdout):
+            entries, _end = json.JSONDecoder().raw_decode(ran.stdout.strip())
+            return {str(entry["addr"]) for entry in entries}
 
-    def _json(self, argv: Sequence[str], what: str, *, may_be_gone: bool = False) -> Any:
+    @contextmanager
+    def _json(self, argv: Sequence[str], what: str, *, may_be_gone: bool = False) -> Iterator[Any]:
+        """The reply of `rbd`, for a block that parses it."""
         ran = self._run([*argv[: len(self._rbd)], "--client-mount-timeout", CONNECT, *argv[len(self._rbd) :], "--format", "json"], _TIMEOUT)
         if may_be_gone and ran.code == errno.ENOENT and "error opening image" in ran.stderr:  # a deleted image has no snapshots
-            return []
+            ran = CommandResult(0, "[]", "")
         if ran.code:  # checked first: a command that fails can also print an empty list
             raise Unreachable(f"{what} cannot be read: {_error_line(ran)}", hint="migrate preflight")
-        return json.loads(ran.stdout or "[]")
+        with parsing(what, "rbd", ran.stdout):
+            yield json.loads(ran.stdout)
 
 
 def ceph_of(context: Context) -> Ceph:

@@ -30,7 +30,7 @@ exec sh -c "$*"
 RBD = """#!/bin/sh
 for word in "$@"; do printf '%s\\0' "$word"; done >> "$TYPED"
 printf '\\n' >> "$TYPED"
-case " $* " in *" status "*|*" info "*) echo '{}';; *) echo '[]';; esac
+case " $* " in *" status "*|*" info "*) echo '{"id": "1a", "watchers": []}';; *) echo '[]';; esac
 """
 WRAPPERS = {
     "no shell": (),

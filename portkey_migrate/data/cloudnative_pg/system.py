@@ -31,6 +31,7 @@ from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, RunCommand, System
 from portkey_migrate.core.text import visible
 from portkey_migrate.data.cloudnative_pg.room import RoomTrial, trial_pod
+from portkey_migrate.systems.output import parsing
 
 REPLICA, PROMOTION, ADMISSION, SHUTDOWN, RELEASE = "Replica", "Promotion", "Admission", "Shutdown", "Release"
 DONE: Fields = {"done": True}
@@ -185,17 +186,21 @@ class PostgresClusters(HelperPods, System):
 
     def position(self, pod: Ref) -> postgres.Position:
         """How far a running server has written or replayed."""
-        in_recovery, position, receiver, identifier = self._query(pod, _POSITION).split("|")
-        return {"in_recovery": in_recovery == "t", "position": _number(position), "streams": receiver == "streaming", "database": identifier}
+        row = self._query(pod, _POSITION)
+        with parsing(f"the position of {pod.name}", "psql", row):
+            in_recovery, position, receiver, identifier = row.split("|")
+            return {"in_recovery": in_recovery == "t", "position": _number(position), "streams": receiver == "streaming", "database": identifier}
 
     def last_checkpoint(self, pod: Ref) -> postgres.Checkpoint:
         """How far a server has written, as its files say."""
-        control = dict(re.findall(r"^([^:\n]+): +(.*)$", self._exec(pod, "env", "LC_ALL=C", "pg_controldata"), re.MULTILINE))
-        return {
-            "shut_down": control["Database cluster state"] == "shut down",
-            "position": _number(control["Latest checkpoint location"]),
-            "database": control["Database system identifier"],
-        }
+        output = self._exec(pod, "env", "LC_ALL=C", "pg_controldata")
+        control = dict(re.findall(r"^([^:\n]+): +(\S.*)\n", output, re.MULTILINE))  # a position that is cut off would be an earlier one
+        with parsing(f"the last checkpoint of {pod.name}", "pg_controldata", output):
+            return {
+                "shut_down": control["Database cluster state"] == "shut down",
+                "position": _number(control["Latest checkpoint location"]),
+                "database": control["Database system identifier"],
+            }
 
     def _query(self, pod: Ref, query: str, timeout: float = _TIMEOUT) -> str:
         options = "--no-psqlrc", "--no-align", "--tuples-only", "--username=postgres"

@@ -23,6 +23,7 @@ from portkey_migrate.core.ports import RunAttended, System
 from portkey_migrate.core.text import visible
 from portkey_migrate.data.databases.database_scripts import END_MARKS, Action, command
 from portkey_migrate.systems.local.credential_files import require_private
+from portkey_migrate.systems.output import not_understood, parsing
 
 SYSTEM, DUMP, TRIAL = "databases", "Dump", "RestoredDump"
 _QUERY_TIMEOUT, _DUMP_TIMEOUT = 60.0, 3600.0  # seconds
@@ -121,11 +122,18 @@ class Databases(System):
 
     def rows(self, where: Mapping[str, Any], timeout: float = _QUERY_TIMEOUT) -> dict[str, int]:
         """The number of rows of each table. `where`: see `place_of`."""
-        return {table: int(rows) for table, rows in (line.rsplit("|", 1) for line in self._query(where, "count", timeout))}
+        lines = list(self._query(where, "count", timeout))
+        with parsing("its rows", f"the database in {where['pod']}", "\n".join(lines)):
+            lines.remove("counted")  # the last line; without it, `kubectl exec` has lost some tables
+            return {table: int(rows) for table, rows in (line.rsplit("|", 1) for line in lines)}
 
     def login(self, where: Mapping[str, Any]) -> dict[str, str]:
         """The `user` that the server accepts, and whether it reads `all` databases or only its `own` (`scope`)."""
-        return dict(line.partition("|")[::2] for line in self._query(where, "describe", _QUERY_TIMEOUT))
+        lines = self._query(where, "describe", _QUERY_TIMEOUT)
+        answer = dict(line.partition("|")[::2] for line in lines)
+        if not answer.keys() >= {"user", "scope"}:
+            raise not_understood("its login", f"the database in {where['pod']}", "\n".join(lines))
+        return answer
 
     def lines(self, where: Mapping[str, str], file: str, text: str, timeout: float = _QUERY_TIMEOUT) -> int:
         """How many lines of a file contain a text. `where`: see `pod_of`."""

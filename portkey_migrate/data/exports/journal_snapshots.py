@@ -16,6 +16,7 @@ from portkey_migrate.core.errors import CopyRefused, NoReply
 from portkey_migrate.core.ports import CommandResult, RunCommand
 from portkey_migrate.data.exports.repository import restic_message
 from portkey_migrate.systems.kube.journal_secrets import StoredCopy, parse_position, position_text
+from portkey_migrate.systems.output import parsing
 
 _HOST, _FILE = "portkey-migrate-journal", "journal.json"
 _NO_REPOSITORY, _WRONG_PASSWORD = 10, 12  # exit statuses of restic. 0.17.0 has none for the second
@@ -49,7 +50,8 @@ class JournalSnapshots:
             listed = self._call(own, "snapshots", "--json", "--host", _HOST)
             if listed.code == _NO_REPOSITORY or _is_wrong_password(listed):
                 return None  # the second key is added with the first copy
-            tags = [(*snapshot["tags"][0].partition(".")[::2], snapshot["id"]) for snapshot in json.loads(_output(listed) or "[]") or ()]
+            with parsing("the copies of the journal", "restic", listed.stdout):
+                tags = [(*snapshot["tags"][0].partition(".")[::2], snapshot["id"]) for snapshot in json.loads(_output(listed)) or ()]
             if not tags:
                 return None
             lineage, position, id_ = max(reversed([tag for tag in tags if tag[0] == tags[-1][0]]), key=lambda tag: parse_position(tag[1]))

@@ -28,6 +28,7 @@ from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
 from portkey_migrate.core.errors import NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.ports import Clock, RunCommand, System
+from portkey_migrate.systems.output import parsing
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
 
 EXPORTS: Final = "exports"
@@ -299,8 +300,8 @@ class Exports(HelperPods, System):
             return ()
         if ran.code:
             raise Unreachable("the repository for exports cannot be read", why=restic_message(ran.stderr))
-        found: list[Mapping[str, Any]] = json.loads(ran.stdout or "[]")
-        return found
+        with parsing("the exports", "restic", ran.stdout):
+            return [dict(snapshot) for snapshot in json.loads(ran.stdout)]
 
     def _call(self, arguments: Sequence[str], stdin: str = "") -> Any:
         place = ["--repo", self._repository, "--password-file", str(self._files.file(PASSWORD))]

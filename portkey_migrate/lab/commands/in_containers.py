@@ -29,7 +29,9 @@ def act(world: Simulation, cluster: str, pod: Object, container: Object, action:
     is_postgres = "postgres" in container["image"]
     dump, count = ("pg_dumpall", "psql count") if is_postgres else ("mariadb-dump", "mariadb count")
     result = run_database_program(world, cluster, pod, container, dump if action == "dump" else count)
-    return {"stdout": "user|root\nscope|all\n"} if action == "describe" and not result.get("code") else result
+    if action == "dump" or result.get("code"):
+        return result
+    return {"stdout": "user|root\nscope|all\n" if action == "describe" else f"{result['stdout']}counted\n"}
 
 
 def run_database_program(world: Simulation, cluster: str, pod: Object, container: Object, script: str) -> Result:

@@ -36,6 +36,7 @@ from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_line
 from portkey_migrate.systems.k3s import mounts
 from portkey_migrate.systems.k3s.k3s_service import DATA_DIR, DROP_IN, K3sService, checked_path, read_service, show_units
 from portkey_migrate.systems.k3s.snapshot_copies import SnapshotCopies
+from portkey_migrate.systems.output import parsing
 
 ROOT_LOGIN = ("ssh", "root@{address}")
 _POLL_INTERVAL = 1.0  # seconds
@@ -223,16 +224,17 @@ class Hosts:
         """The installed ones of these units."""
         shown = show_units(partial(self._output, machine), names, ("Id", "LoadState", "ActiveState", "UnitFileState", "Restart"))
         units = {name: {key: values[0] for key, values in properties.items()} for name, properties in shown.items()}
-        return {
-            name: {
-                "enabled": unit.get("UnitFileState") == "enabled",
-                "active": unit["ActiveState"] not in ("inactive", "failed"),
-                "restarts": unit.get("Restart", "no") != "no",
-                "state": unit["ActiveState"],
+        with parsing(f"the units of {machine.name}", "systemctl", str(units)):
+            return {
+                name: {
+                    "enabled": unit["UnitFileState"] == "enabled",
+                    "active": unit["ActiveState"] not in ("inactive", "failed"),
+                    "restarts": name.endswith(".service") and unit["Restart"] != "no",
+                    "state": unit["ActiveState"],
+                }
+                for name, unit in units.items()
+                if unit["LoadState"] == "loaded"
             }
-            for name, unit in units.items()
-            if unit.get("LoadState") == "loaded"
-        }
 
     def _copy(self, machine: Machine, ref: Ref) -> str:
         """Copies a snapshot and K3s' server token to this machine. Only reads from the other one, so it can be repeated."""
@@ -259,12 +261,14 @@ class Hosts:
 
     def _snapshots(self, machine: Machine) -> builtins.list[dict[str, str]]:
         """The usable snapshots on this machine. K3s lists those of all servers."""
-        found = json.loads(self._output(machine, _snapshot_command(self._server(machine), "list --output json")) or "{}").get("items") or []
-        return [
-            {"file": one["spec"]["snapshotName"], "path": one["spec"]["location"].removeprefix("file://"), "created": one["status"]["creationTime"]}
-            for one in found
-            if one["spec"]["nodeName"] == machine.name and one["spec"]["location"].startswith("file://") and one["status"].get("readyToUse")
-        ]
+        listing = self._output(machine, _snapshot_command(self._server(machine), "list --output json"))
+        with parsing(f"the etcd snapshots of {machine.name}", "k3s", listing):
+            found = [(snapshot["spec"], snapshot["status"]) for snapshot in json.loads(listing or "{}").get("items") or ()]
+            return [
+                {"file": spec["snapshotName"], "path": spec["location"].removeprefix("file://"), "created": status["creationTime"]}
+                for spec, status in found
+                if spec["nodeName"] == machine.name and spec["location"].startswith("file://") and status.get("readyToUse")
+            ]
 
 
 def hosts_of(context: Context) -> Hosts:

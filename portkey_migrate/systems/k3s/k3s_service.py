@@ -15,6 +15,7 @@ import yaml
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.text import is_plain, listed
+from portkey_migrate.systems.output import not_understood, parsing
 
 DATA_DIR, CONFIG_FILE = "/var/lib/rancher/k3s", "/etc/rancher/k3s/config.yaml"
 #: The name of the files that `migrate` adds to a folder of drop-ins. K3s and systemd read them in the order of their names, and the last one wins.
@@ -82,12 +83,15 @@ def show_units(read: Read, names: Sequence[str], properties: Sequence[str]) -> d
     """Properties of systemd units, by their `Id`."""
     units: dict[str, Properties] = {}
     text = read(f"systemctl show {' '.join(names)} --property={','.join(properties)}") if names else ""
-    for block in text.split("\n\n"):
+    blocks = [block for block in text.split("\n\n") if block.strip()]
+    for block in blocks:
         values: dict[str, list[str]] = {}
         for key, _, value in (line.partition("=") for line in block.splitlines()):
             values.setdefault(key, []).append(value)
-        if "Id" in values:
+        with parsing(listed(names), "systemctl", None):
             units[values["Id"][0]] = values
+    if len(blocks) != len(names):  # systemd also describes a unit that it does not have
+        raise not_understood(listed(names), "systemctl", None)
     return units
 
 

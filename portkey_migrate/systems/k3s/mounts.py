@@ -5,9 +5,9 @@ from __future__ import annotations
 from shlex import quote
 from typing import Any, NamedTuple
 
-from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.hardware import LINK_TO_TOP
+from portkey_migrate.systems.output import not_understood
 
 
 class Location(NamedTuple):
@@ -28,33 +28,40 @@ class Location(NamedTuple):
     def parse(cls, output: str) -> Location:
         lines = [line.strip() for line in output.splitlines()]
         if len(lines) != len(cls._fields):
-            raise Unreachable("the disk of a folder cannot be read", why=f"findmnt and lsblk have printed: {output[:200]!a}")
+            raise not_understood("the disk of a folder", "findmnt or lsblk", output)
         return cls(*lines)
 
 
 def locate(folder: str) -> str:
+    """The command for a `Location`. blkid exits with 2 if it finds no device."""
     return rf"""path=$(realpath -e -- {quote(folder)}) || exit
 of() {{ findmnt -nlv -o "$1" -T "$path" | tail -n 1; }}
 mount=$(of TARGET) device=$(of SOURCE) uuid=$(of UUID)
 partitions=$(lsblk -nlp -o NAME,MOUNTPOINT "$(lsblk -dnp -o PKNAME "$device")" | grep -v "^$device " | cut -sd ' ' -f 2-)
+same=$(blkid -c /dev/null -o device -t "UUID=$uuid") || [ $? = 2 ] || exit
 printf '%s\n' "$path" "$mount" "$(of FSTYPE)" "$(of FSROOT)" "$uuid" "$(lsblk -dn -o TYPE "$device")" "$(stat -c '%u:%g %a' "$mount")" \
 "$(findmnt -sfn -o OPTIONS -M "$mount")" "$(echo $partitions $(findmnt -Rnl -o TARGET -M "$mount" | grep -vxF "$mount"))" \
-"$(echo $(blkid -c /dev/null -o device -t "UUID=$uuid" | grep -vxF "$device"))"
+"$(echo $(echo "$same" | grep -vxF "$device"))"
 """
 
 
 def read(ref: Ref) -> str:
-    """A container can keep a file system mounted after the machine has unmounted it, so the mounts of all processes are searched."""
+    """A container can keep a file system mounted after the machine has unmounted it, so the mounts of all processes are searched.
+
+    Only the exit status 1 of findfs means that the disk is not connected.
+    """
     uuid, mount = _words(ref)
     return f"""if {_is_mounted(ref)}; then stat -c 'top=%u:%g %a' {mount}; echo "link=$(readlink {mount}/{LINK_TO_TOP})"; fi
 if device=$(findfs UUID={uuid}); then echo "device=$device"; number=$(lsblk -dnr -o MAJ:MIN "$device") || exit
 for id in $(grep -ls "^[0-9]* [0-9]* $number " /proc/[0-9]*/mountinfo | cut -d / -f 3 | head -n 1); do echo "user=$id ($(cat /proc/$id/comm))"; done
-fi"""
+else [ $? = 1 ] || exit; fi; echo end"""
 
 
 def parse(output: str) -> dict[str, Any]:
     """The output of `read`."""
     found = dict(line.partition("=")[::2] for line in output.splitlines())
+    if "end" not in found:
+        raise not_understood("a data disk", "findmnt or findfs", output)
     return {"mounted": "top" in found, "linked": found.get("link") == "..", **{key: found.get(key) for key in ("top", "user", "device")}}
 
 

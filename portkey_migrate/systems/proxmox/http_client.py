@@ -22,6 +22,7 @@ from portkey_migrate.core.model import Ref
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.systems.kube.http_client import CONNECT, pool_over
 from portkey_migrate.systems.local import log
+from portkey_migrate.systems.output import not_understood, parsing
 
 with warnings.catch_warnings():  # proxmoxer ignores urllib3's warnings for the whole process when it is imported
     from proxmoxer.backends.https import Backend
@@ -77,7 +78,7 @@ class HttpClient:
         last = ""
         for delay in (*self._delays, 0.0):
             try:
-                return self._api().get(*path, **_with_numbers(values))
+                return self._get_once(what, path, values)
             except ResourceException as error:
                 message = _message(error)
                 if _DOES_NOT_EXIST in message:
@@ -92,6 +93,13 @@ class HttpClient:
             if delay:
                 self._clock.sleep(delay)
         raise Unreachable("Proxmox does not answer", why=f"{what} at {self.host}:{self.port}: {last}")
+
+    def _get_once(self, what: str, path: tuple[str, ...], values: dict[str, Any]) -> Any:
+        with parsing(what, "Proxmox", None):
+            data = self._api().get(*path, **_with_numbers(values))
+        if data is None or (isinstance(data, dict) and data.keys() == {"errors"}):  # so proxmoxer returns a reply that is no JSON
+            raise not_understood(what, "Proxmox", None)
+        return data
 
     def write(self, method: str, ref: Ref, token: str, *path: str, **values: Any) -> Any:
         """Sends one call and returns its reply, often the id of a task. It is never repeated: a call without a reply can have had an effect."""

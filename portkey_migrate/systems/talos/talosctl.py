@@ -15,8 +15,6 @@ from pathlib import Path
 from typing import Any, NotRequired, TypedDict
 from urllib.parse import urlsplit
 
-import yaml
-
 from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.hardware import Disk
@@ -24,9 +22,10 @@ from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk
+from portkey_migrate.systems.output import not_understood, parsing
 from portkey_migrate.systems.talos import existing_volumes, network
 from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.documents import documents_in
+from portkey_migrate.systems.talos.documents import documents, documents_in
 from portkey_migrate.systems.talos.private_folder import PrivateFolder
 
 # ---- its output (facts/talos#output-of-talosctl) ----
@@ -39,6 +38,7 @@ _COUNT = re.compile(r"\d+ errors? occurred:$")
 _REASON = re.compile(r"\s+(?:\* |(?=line \d+: ))(.+)")
 _KEY = re.compile(r"[\s-]*([\w./-]+):(?=\s|$)")
 _QUOTED_VALUE = re.compile(r"(!!\w+) `[^`]*`")
+_MOUNTS = re.compile(r"(?:\S* /.* \d+ \d+\n)+")
 _LONGEST = 600  # characters
 
 
@@ -58,7 +58,9 @@ def parse_resources(text: str) -> Iterator[Mapping[str, Any]]:
 
 def parse_table(text: str) -> list[dict[str, str]]:
     """The rows of a table by column. A cell can be empty, so the cells begin where the names of the columns do."""
-    head, *rows = text.splitlines() or [""]
+    head, *rows = text.rstrip().splitlines()
+    if not rows:
+        raise ValueError("each table that `migrate` asks for has a row")
     columns = [(found[0], found.start()) for found in _COLUMN.finditer(head)]
     ends = [*(start for _, start in columns[1:]), None]
     return [{name: row[start:end].strip() for (name, start), end in zip(columns, ends, strict=True)} for row in rows if row.strip()]
@@ -209,21 +211,21 @@ class Talosctl:
         ran = self.run(["validate", "--config", "/dev/stdin", "--mode", "metal"], WRITE, configuration)
         return error_line(ran) if ran.code else ""
 
-    def running_configuration(self, address: str) -> list[Mapping[str, Any]]:
+    def running_configuration(self, address: str) -> Sequence[Mapping[str, Any]]:
         """The documents that a machine runs with. They contain its secrets, so no error quotes them."""
-        answer = self._read(["get", "machineconfig", "v1alpha1", *self.access(address), "--output", "json"], f"the configuration of {address}")
-        try:
-            return [
-                document for found in parse_resources(answer) for document in yaml.safe_load_all(str(found["spec"])) if isinstance(document, dict)
-            ]
-        except (yaml.YAMLError, KeyError):
-            raise Unreachable(f"the configuration of {address} cannot be read", why="talosctl has printed something else") from None
+        what = f"the configuration of {address}"
+        answer = self._read(["get", "machineconfig", "v1alpha1", *self.access(address), "--output", "json"], what)
+        with parsing(what, "talosctl", None):
+            found = [document for resource in parse_resources(answer) for document in documents(str(resource["spec"]))]
+        if not any("machine" in document for document in found):
+            raise not_understood(what, "talosctl", None)
+        return found
 
     def virtual_address_patch(self, address: str, virtual: str) -> str:
         link = network.link_of_first_address(self.running_configuration(address))
         if not link:
-            found = (resource["spec"] for resource in self._resources("addresses", address, self.access(address)))
-            link = next((str(spec["linkName"]) for spec in found if str(spec.get("address")).startswith(f"{address}/")), "")
+            found = self._configured("addresses", address, "address", "linkName")
+            link = next((str(spec["linkName"]) for spec in found if str(spec["address"]).startswith(f"{address}/")), "")
         return network.virtual_address_patch(virtual, link)
 
     def try_virtual_address(self, address: str, virtual: str) -> str:
@@ -233,8 +235,7 @@ class Talosctl:
 
     def secrets_version(self, address: str) -> str:
         """The version of the certificates that the machine's API server has to run with."""
-        found = self._resources("secretstatuses", address, self.access(address))
-        return next((str(value_at(status, "spec.version")) for status in found), "")
+        return next((str(status["version"]) for status in self._configured("secretstatuses", address, "version")), "")
 
     # ---- machines ----
 
@@ -244,38 +245,36 @@ class Talosctl:
         for configured in (True, False):
             access = self.access(address) if configured else ["--insecure", "--nodes", address]
             ran = self.run(["get", "machinestatus", *access, "--output", "json"])
-            found = next(iter(parse_resources(ran.stdout)), None) if ran.code == 0 else None
-            if found is not None:
-                return {"stage": value_at(found, "spec.stage"), "ready": value_at(found, "spec.status.ready") is True, "configured": configured}
+            for status in _specs(ran.stdout, f"the stage of {address}", ["stage"]) if ran.code == 0 else ():
+                return {"stage": status["stage"], "ready": value_at(status, "status.ready") is True, "configured": configured}
             errors.append(ran.stderr)
         is_foreign = "x509: certificate signed by unknown authority" in errors[0] and not any(sign in errors[1] for sign in _NO_CONNECTION)
         return {"stage": "absent", "ready": False, "configured": False, "foreign": is_foreign}
 
     def macs(self, address: str) -> list[str]:
-        links = [one["spec"] for one in self._maintenance("links", address)]
-        cards = [one for one in links if one.get("type") == "ether" and not one.get("kind")]  # Linux makes links of other kinds itself
-        return [str(one.get("permanentAddr") or one.get("hardwareAddr") or "").lower() for one in cards]
+        links = self._maintenance("links", address)
+        cards = [link for link in links if link.get("type") == "ether" and not link.get("kind")]  # Linux makes links of other kinds itself
+        return [str(card.get("permanentAddr") or card.get("hardwareAddr") or "").lower() for card in cards]
 
     def prefixed_address(self, address: str) -> str:
         """The address of a machine in maintenance with the length of its prefix, such as 192.168.0.12/24."""
-        found = [str(value_at(one, "spec.address")) for one in self._maintenance("addresses", address)]
-        return next((one for one in found if one.startswith(f"{address}/")), "")
+        found = [str(spec["address"]) for spec in self._maintenance("addresses", address, "address")]
+        return next((prefixed for prefixed in found if prefixed.startswith(f"{address}/")), "")
 
     def platform(self, address: str) -> str:
         """The platform of the image that a machine was started from, such as metal. With an image for another platform it can be empty."""
-        found = self._maintenance("platformmetadata", address)
-        return next((str(value_at(one, "spec.platform") or "") for one in found), "")
+        return next((str(metadata.get("platform") or "") for metadata in self._maintenance("platformmetadata", address)), "")
 
     def time(self, address: str) -> TimeStatus:
-        servers = [server for found in self._maintenance("timeservers", address) for server in value_at(found, "spec.timeServers") or ()]
-        return {"servers": servers, "synced": any(value_at(found, "spec.synced") for found in self._maintenance("timestatus", address))}
+        servers = [server for found in self._maintenance("timeservers", address) for server in found.get("timeServers") or ()]
+        return {"servers": servers, "synced": any(found.get("synced") for found in self._maintenance("timestatus", address))}
 
     def disks(self, address: str) -> list[Disk]:
         """The disks that Talos could be installed on, without the medium that it was started from."""
-        volumes = [resource["spec"] for resource in self._maintenance("discoveredvolumes", address)]
+        volumes = self._maintenance("discoveredvolumes", address, "dev_path", "name")
         found = []
-        for disk in (resource["spec"] for resource in self._maintenance("disks", address)):
-            name, size = str(disk["dev_path"]), int(disk.get("size") or 0)
+        for disk in self._maintenance("disks", address, "dev_path", "size"):
+            name, size = str(disk["dev_path"]), int(disk["size"])
             own = [volume for volume in volumes if name in (volume.get("dev_path"), volume.get("parent_dev_path"))]
             is_medium = any(is_boot_medium(volume.get("name") or "", volume.get("label") or "") for volume in own)
             if disk.get("readonly") or disk.get("cdrom") or is_medium or not is_disk(name, disk.get("transport") or "", size):
@@ -288,50 +287,76 @@ class Talosctl:
 
     def system_disk(self, address: str) -> str:
         """The disk that Talos is installed on; "" while it runs from the ISO."""
-        found = self._resources("systemdisk", address, self.access(address))
-        return next((str(value_at(one, "spec.diskID")) for one in found), "")
+        return next((str(disk["diskID"]) for disk in self._configured("systemdisk", address, "diskID")), "")
 
     def is_mounted(self, address: str, uuid: str) -> bool:
         """Asks the kernel, because Talos deletes its `mountstatus` before it unmounts. The mount of an unplugged disk raises `Unreachable`."""
-        access, folder = self.access(address), existing_volumes.mount_point(uuid)
-        mounts = self._read(["read", "/proc/mounts", *access], f"the mounts of {address}").splitlines()
-        device = next((line.split()[0] for line in mounts if f" {folder} " in line), "")
-        volumes = [found["spec"] for found in self._resources("discoveredvolumes", address, access)] if device else []
+        what, folder = f"the mounts of {address}", existing_volumes.mount_point(uuid)
+        mounts = self._read(["read", "/proc/mounts", *self.access(address)], what)
+        if not _MOUNTS.fullmatch(mounts):
+            raise not_understood(what, "talosctl", mounts)
+        device = next((line.split()[0] for line in mounts.splitlines() if f" {folder} " in line), "")
+        volumes = self._configured("discoveredvolumes", address) if device else []
         if device and not any((volume.get("dev_path"), volume.get("uuid")) == (device, uuid) for volume in volumes):
             raise Unreachable(f"{address} has lost the disk {device} while it was mounted at {folder}", why="connect it, and restart the machine")
         return bool(device)
 
     def members(self, address: str) -> list[EtcdMember]:
-        rows = parse_table(self._read(["etcd", "members", *self.access(address)], f"the etcd members of {address}"))
-        return [_member(row) for row in rows]
+        what = f"the etcd members of {address}"
+        table = self._read(["etcd", "members", *self.access(address)], what)
+        with parsing(what, "talosctl", table):
+            return [_member(row) for row in parse_table(table)]
 
     def discovered(self, address: str) -> list[str]:
         """The names of the machines that this machine's discovery has found, with its own."""
-        return [value_at(member, "spec.hostname") for member in self._resources("members", address, self.access(address))]
+        return [member["hostname"] for member in self._configured("members", address, "hostname")]
+
+    def services(self, address: str) -> dict[str, ServiceStatus]:
+        what = f"the services of {address}"
+        table = self._read(["service", *self.access(address)], what)
+        with parsing(what, "talosctl", table):
+            return {row["SERVICE"]: {"state": row["STATE"], "event": row["LAST EVENT"]} for row in parse_table(table)}
 
     def etcd_service(self, address: str) -> ServiceStatus:
-        rows = parse_table(self._read(["service", *self.access(address)], f"the services of {address}"))
-        etcd = next((row for row in rows if row["SERVICE"] == "etcd"), {})
-        return {"state": etcd.get("STATE", "unknown"), "event": etcd.get("LAST EVENT", "")}
+        return self.services(address).get("etcd", {"state": "unknown", "event": ""})
 
     def has_etcd_data(self, address: str) -> bool:
         """`talosctl bootstrap` refuses a machine by the same folder. Unlike the members, it can be read while etcd restarts."""
         ran = self.run(["list", _ETCD_DATA, *self.access(address)])
-        if ran.code and "no such file or directory" not in ran.stderr:
+        if ran.code and f"{_ETCD_DATA}: no such file or directory" in ran.stderr:
+            return False
+        if ran.code:
             raise Unreachable(f"{_ETCD_DATA} on {address} cannot be read", why=error_line(ran))
-        return any(one.get("NAME", "") not in ("", ".") for one in parse_table(ran.stdout))
+        # Before 1.14 the names are the last column of a table. Each version lists the folder itself.
+        names = {line.split()[-1] for line in ran.stdout.splitlines() if line.strip()}
+        if "." not in names:
+            raise not_understood(f"{_ETCD_DATA} on {address}", "talosctl", ran.stdout)
+        return bool(names - {"NAME", "."})
 
-    def _maintenance(self, kind: str, address: str) -> Sequence[Mapping[str, Any]]:
-        return self._resources(kind, address, ["--insecure", "--nodes", address])
+    def _maintenance(self, kind: str, address: str, *keys: str) -> Sequence[Mapping[str, Any]]:
+        return self._resources(kind, address, ["--insecure", "--nodes", address], keys)
 
-    def _resources(self, kind: str, address: str, access: Sequence[str]) -> Sequence[Mapping[str, Any]]:
-        return [*parse_resources(self._read(["get", kind, *access, "--output", "json"], f"{kind} of {address}"))]
+    def _configured(self, kind: str, address: str, *keys: str) -> Sequence[Mapping[str, Any]]:
+        return self._resources(kind, address, self.access(address), keys)
+
+    def _resources(self, kind: str, address: str, access: Sequence[str], keys: Sequence[str]) -> Sequence[Mapping[str, Any]]:
+        what = f"{kind} of {address}"
+        return _specs(self._read(["get", kind, *access, "--output", "json"], what), what, keys)
 
     def _read(self, arguments: Sequence[str], what: str) -> str:
         ran = self.run(arguments)
         if ran.code:
             raise Unreachable(f"{what} cannot be read", why=error_line(ran))
         return ran.stdout
+
+
+def _specs(output: str, what: str, keys: Sequence[str]) -> list[Mapping[str, Any]]:
+    """The `spec` of each resource in the output of `talosctl get`. Each has to have these keys."""
+    with parsing(what, "talosctl", output):
+        specs = [resource["spec"] for resource in parse_resources(output)]
+        if any(key not in spec for spec in specs for key in keys):
+            raise KeyError(keys)
+        return specs
 
 
 def _content(volumes: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
@@ -342,4 +367,4 @@ def _content(volumes: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
 
 def _member(row: Mapping[str, str]) -> EtcdMember:
     addresses = [urlsplit(url).hostname for url in row["PEER URLS"].split(",")]
-    return {"id": row["ID"], "name": row["HOSTNAME"], "learner": row["LEARNER"] == "true", "addresses": addresses}
+    return {"id": row["ID"], "name": row["HOSTNAME"], "learner": {"true": True, "false": False}[row["LEARNER"]], "addresses": addresses}

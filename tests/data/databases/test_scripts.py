@@ -68,7 +68,9 @@ def test_test_restore_names_the_reason_why_its_pod_has_ended(tmp_path: Path) -> 
     (tmp_path / "dumps" / "photos.sql").write_bytes(END)
     evicted = {"status": {"phase": "Failed", "reason": "Evicted", "message": "The node was low on resource: ephemeral-storage."}}
     pods = Mock(systems={"source": Mock(read=lambda _: Observation(evicted))})
-    kubectl = make_program(tmp_path, "kubectl", 'case "$*" in *--stdin*) echo "container not found" >&2; exit 1;; esac')
+    kubectl = make_program(
+        tmp_path, "kubectl", 'case "$*" in *--stdin*) echo "container not found" >&2; exit 1;; esac; echo "user|root"; echo "scope|all"'
+    )
     where = {**PLACE, "dump": "photos.sql", "trial_pod": "pm-try-dump", "trial_content": {}}
     change = Change(Ref(SYSTEM, TRIAL, "", "photos.sql.restored"), None, {"complete": True}, where)
     with pytest.raises(SendRefused, match="its Pod was evicted: The node was low on resource: ephemeral-storage"):

@@ -22,7 +22,7 @@ WITH_MUSIC = {"/mnt/disk": ON_DISK, "player/music": ON_DISK}
 @pytest.mark.parametrize(("output", "passes"), [("device=/dev/sdb1\n", False), ("", True)])
 def test_talos_mounts_no_disk_that_k3s_would_mount_at_its_next_start(output, passes):
     context = player()
-    context.systems["hosts"].read = lambda _: Observation(mounts.parse(output))
+    context.systems["hosts"].read = lambda _: Observation(mounts.parse(f"{output}end\n"))
     names = [item.name for item in recipes(context)[0]]
     before_the_mount = names[names.index("mount-on-talos:strong/mnt/disk") - 1]
     assert before_the_mount == "data-disks-are-disconnected"

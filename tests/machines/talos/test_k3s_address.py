@@ -16,7 +16,8 @@ ADDRESS = "192.168.0.100"
 
 def patch_machine(home, error=""):
     """Its configuration has the address, and its certificates have the version 2. `error`: that of a further patch."""
-    specs = {"machineconfig": json.dumps({"kind": "Layer2VIPConfig", "name": ADDRESS, "link": "net0"}), "secretstatuses": {"version": "2"}}
+    configuration = f"machine: {{}}\n---\n{{kind: Layer2VIPConfig, name: {ADDRESS}, link: net0}}"
+    specs = {"machineconfig": configuration, "secretstatuses": {"version": "2"}}
     home.install("metal2")
     home.systems["talos"]._run = lambda argv, *_: (
         CommandResult(0, json.dumps({"spec": specs[argv[2]]}), "") if argv[1] == "get" else CommandResult(1, "", error)
@@ -69,7 +70,8 @@ def test_control_planes_that_have_not_discovered_each_other_give_a_warning(home,
     patch_machine(home)
     home.systems["target"] = Api(nodes)
     members = "".join(json.dumps({"spec": {"hostname": name}}) for name in discovered)
-    home.systems["talos"]._run = lambda argv, *_: CommandResult(0, members if argv[2] == "members" else "", "")
+    answers = {"members": members, "machineconfig": json.dumps({"spec": "machine: {}"})}
+    home.systems["talos"]._run = lambda argv, *_: CommandResult(0, answers.get(argv[2], ""), "")
     context = home.context()
     context.plan = replace(context.plan, target=replace(context.plan.target, facts={"takes_over_vip": ADDRESS}))
     assert registry.check_by_id("talos-accepts-k3s-address").run(context).verdict == verdict

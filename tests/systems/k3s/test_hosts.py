@@ -34,7 +34,7 @@ echo "$*" >>"$STATE/calls"
 case $1 in
   is-active) cat "$STATE/active" ;;
   list-unit-files) echo 'k3s.service enabled enabled' ;;
-  show) [ "$2" = k3s.service ] || exit 0
+  show) [ "$2" = k3s.service ] || { for unit; do case $unit in *.*) printf 'Id=%s\\nLoadState=not-found\\n\\n' "$unit" ;; esac; done; exit; }
         printf 'Id=k3s.service\\nLoadState=loaded\\nActiveState=%s\\nUnitFileState=enabled\\nRestart=always\\n' "$(cat "$STATE/active")"
         echo 'ExecStart={ path=k3s ; argv[]=k3s server ; ignore_errors=no ; pid=0 }' ;;
 esac

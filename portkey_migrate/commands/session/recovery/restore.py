@@ -202,7 +202,7 @@ class Restore:
         try:
             if (stored := next(filter(None, found), None)) is not None:
                 self._stored[REPOSITORY] = stored
-        except SendError as error:
+        except (SendError, Unreachable) as error:
             self._unread[REPOSITORY] = str(error)
 
     def _read_places_of(self, copy: Archive, scratch: Path) -> None:

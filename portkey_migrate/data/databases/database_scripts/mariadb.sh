@@ -39,7 +39,7 @@ count() {
             REPLACE(table_schema, '\`', '\`\`'), '\`.\`', REPLACE(table_name, '\`', '\`\`'), '\`;')
         FROM information_schema.tables WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND engine <> 'MEMORY'
             AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')") || exit
-    printf '%s\n' "SET sql_mode = '';" "$queries" | query
+    printf '%s\n' "SET sql_mode = '';" "$queries" | query && echo counted
 }
 
 dump() {

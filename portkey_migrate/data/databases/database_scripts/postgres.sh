@@ -48,7 +48,7 @@ count() {
             FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
             WHERE relkind IN ('r', 'm') AND relpersistence = 'p' AND relispopulated
                 AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1 \\gexec" | query || exit
-    done
+    done && echo counted
 }
 
 dump() {

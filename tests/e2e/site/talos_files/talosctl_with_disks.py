@@ -38,7 +38,7 @@ match arguments:
     case ["version", *_]:
         sys.stdout.write("Tag: v1.12.6\n")
     case ["get", "machineconfig", *_]:
-        json.dump({"spec": "\n---\n".join(map(json.dumps, documents()))}, sys.stdout)
+        json.dump({"spec": "\n---\n".join(map(json.dumps, [{"machine": {}}, *documents()]))}, sys.stdout)
     case ["get", "discoveredvolumes", *_]:
         sys.stdout.writelines(json.dumps({"spec": {"dev_path": device, "uuid": uuid}}) for uuid, device in connected().items())
     case ["read", "/proc/mounts", *_]:

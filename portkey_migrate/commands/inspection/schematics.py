@@ -10,8 +10,9 @@ from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import LONGHORN
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.yaml_writer import value
+from portkey_migrate.systems.talos.documents import SCHEMATIC
 
-SCHEMATIC, _WITH_NVIDIA = "talos/schematic.yaml", "talos/schematic-nvidia.yaml"
+_WITH_NVIDIA = "talos/schematic-nvidia.yaml"
 #: Each driver, and how the resources, labels of nodes and devices begin that show a need for it.
 _DRIVERS = {
     "amdgpu": ("amd.com/gpu", "/dev/kfd"),

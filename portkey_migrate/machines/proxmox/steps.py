@@ -19,14 +19,13 @@ from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.talos.discovery import prefixed_address
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
 from portkey_migrate.systems.proxmox.vm_configuration import KEPT_BECAUSE, REMOVED_VOLUME, boot_order, card_number, drives, free_key, system_disk
+from portkey_migrate.systems.talos.documents import has_guest_agent
 from portkey_migrate.systems.talos.network import main_card
 
 SYSTEM = "proxmox"
 #: Errors of a Proxmox task if an earlier request of `migrate` was successful.
 _OWN_REQUEST_ERRORS = ("already running", "not running", "already exists", "checksum mismatch")
 _EMPTY_DRIVE = "none,media=cdrom"
-#: With agent=1 but without the agent, Proxmox waits for it at each shutdown.
-_HARDWARE = {"config.agent": "0", "config.balloon": "0", "config.cpu": "host", "config.scsihw": "virtio-scsi-pci"}
 
 
 class VmStep(Step):
@@ -227,7 +226,7 @@ class ConfigureForTalos(VmStep):
         disk = next((key for key, drive in drives(config).items() if (drive["serial"] or "").startswith("pm-")), system_disk(config))
         devices = [device for device in (disk, _cd_drive(config)) if device]
         legacy = {"config.bootdisk": None} if "bootdisk" in config else {}  # Proxmox removes it when it gets a boot order
-        return {**_HARDWARE, "config.boot": _order(devices), **_network(context, config), **legacy}
+        return {**_hardware(context), "config.boot": _order(devices), **_network(context, config), **legacy}
 
 
 class CreateVm(VmStep):
@@ -255,7 +254,7 @@ class CreateVm(VmStep):
             "config.ide0": f"{settings.storage}:cloudinit",
             "config.boot": _order(["scsi0", "ide2"]),
         }
-        return {**_HARDWARE, **hardware, **devices, **_network(context, {}), "config.onboot": 1}
+        return {**_hardware(context), **hardware, **devices, **_network(context, {}), "config.onboot": 1}
 
 
 def prepare_for_talos(vm: int) -> list[Step]:
@@ -277,6 +276,12 @@ def _machine(context: Context) -> NodeInventory:
     if context.machine is None:
         raise Blocked("the machine of this node is not known")
     return context.machine
+
+
+def _hardware(context: Context) -> Fields:
+    """Talos with the agent does not complete its start without the agent's port. With only the port, Proxmox waits at each shutdown."""
+    agent = "1" if has_guest_agent(context.plan) else "0"
+    return {"config.agent": agent, "config.balloon": "0", "config.cpu": "host", "config.scsihw": "virtio-scsi-pci"}
 
 
 def _settings(context: Context) -> MachineSettings:

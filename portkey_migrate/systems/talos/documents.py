@@ -1,4 +1,4 @@
-"""Reads the YAML documents of machine configurations, patches and secrets of Talos."""
+"""Reads the YAML documents of machine configurations, patches, schematics and secrets of Talos."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from typing import Any
 import yaml
 
 from portkey_migrate.core.model import Node, Plan, value_at
+
+SCHEMATIC = "talos/schematic.yaml"
+GUEST_AGENT = "qemu-guest-agent"
 
 
 def documents(text: str) -> list[dict[str, Any]]:
@@ -33,3 +36,9 @@ def documents_of(node: Node, plan: Plan) -> list[dict[str, Any]]:
 
 def sets_time(found: list[dict[str, Any]]) -> bool:
     return any(document.get("kind") == "TimeSyncConfig" or value_at(document, "machine.time") for document in found)
+
+
+def has_guest_agent(plan: Plan) -> bool:
+    """Whether the schematic beside the plan has the extension with the QEMU guest agent."""
+    lists = (value_at(schematic, "customization.systemExtensions.officialExtensions") for schematic in documents_in(Path(plan.home) / SCHEMATIC))
+    return any(f"siderolabs/{GUEST_AGENT}" in extensions for extensions in lists if isinstance(extensions, list))

@@ -256,6 +256,17 @@ def test_system_disk_and_mac_of_a_vm_are_read() -> None:
     }  # fmt: skip
 
 
+@pytest.mark.parametrize(("line", "agent"), [("- siderolabs/qemu-guest-agent", "1"), ("# - siderolabs/qemu-guest-agent", "0")])
+def test_vm_has_the_port_of_the_guest_agent_if_talos_has_the_extension(tmp_path, line, agent):
+    (tmp_path / "talos").mkdir()
+    (tmp_path / "talos/schematic.yaml").write_text(f"customization:\n  systemExtensions:\n    officialExtensions:\n      {line}\n")
+    fake = FakeVms()
+    context = context_for(fake)
+    context.plan = replace(context.plan, home=str(tmp_path))
+    run([DetachDisk(104), *prepare_for_talos(104)], context)
+    assert str(fake.vms["104"]["agent"]) == agent
+
+
 def test_token_needs_privileges_for_what_is_sent() -> None:
     assert privileges_for([("create", "Snapshot")]) == ["VM.Audit", "VM.Snapshot"]
     assert "VM.PowerMgmt" in privileges_for([("patch", "VM")])

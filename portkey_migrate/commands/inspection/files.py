@@ -20,7 +20,7 @@ from portkey_migrate.commands.inspection.home import Home, Machine, describe, fr
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
-from portkey_migrate.commands.inspection.products import unusual_names
+from portkey_migrate.commands.inspection.products import LONGHORN, unusual_names
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
 from portkey_migrate.core.model.versions import PROPOSED_TALOS, VERSIONS
@@ -28,6 +28,7 @@ from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.plan.secrets import is_secret_key
 from portkey_migrate.core.yaml_writer import decide, entry, value
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
+from portkey_migrate.systems.talos.documents import SCHEMATIC
 
 _WIDTH = 100  # of a row that is written in one line
 _SMALLEST_DISK = 50  # GiB
@@ -119,7 +120,7 @@ def _new_cluster(home: Home) -> Iterator[str]:
     yield entry("kubernetes", VERSIONS["kubernetes"].proposed)
     example = f"factory.talos.dev/{schematics.platform_of(home)}-installer/ID:{PROPOSED_TALOS}"
     yield "machines: # what each Talos machine gets; a node can have its own values"
-    yield "  " + entry("installer", decide(f"the installer image with the ID of {schematics.SCHEMATIC}, such as {example}"))
+    yield "  " + entry("installer", decide(f"the installer image with the ID of {SCHEMATIC}, such as {example}"))
     yield "  " + entry("gateway", decide("the address of your router"))
     yield "  " + entry("nameserver", decide("the address of your DNS server"))
     if any(machine.vm for machine in home.machines):
@@ -127,8 +128,10 @@ def _new_cluster(home: Home) -> Iterator[str]:
         architecture = value_at(nodes[0], "status.nodeInfo.architecture") or "amd64"
         yield "  " + entry("iso", decide(f"the Talos ISO in Proxmox, such as local:iso/talos-nocloud-{architecture}.iso"))
         yield "  " + entry("storage", decide("the storage in Proxmox for the new disks, such as local-lvm"))
-        claims = sum(quantity(mount.size) for mount in home.mounts if mount.way == COPY and mount.apps)
-        disk = max(disk_for(claims + image_bytes(nodes, home.source.all("Pod"))), _SMALLEST_DISK)
+        copied = [mount for mount in home.mounts if mount.way == COPY and mount.apps]
+        claims = sum(quantity(mount.size) for mount in copied)
+        with_longhorn = LONGHORN in (home.products[1].volumes, *(mount.storage for mount in copied))
+        disk = max(disk_for(claims + image_bytes(nodes, home.source.all("Pod")), with_longhorn=with_longhorn), _SMALLEST_DISK)
         yield "  " + entry("disk", disk, "GiB; for all copied claims when they are full. `migrate preflight` measures them" if claims else "GiB")
 
 

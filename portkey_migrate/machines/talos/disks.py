@@ -20,6 +20,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unk
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.exports.repository import exports_of
+from portkey_migrate.machines.talos import longhorn_room
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines
 from portkey_migrate.systems.k3s.hosts import hosts_of
@@ -36,9 +37,9 @@ def room_on(disk: float) -> float:
     return disk * _USABLE - _SYSTEM
 
 
-def disk_for(content: float) -> int:
+def disk_for(content: float, *, with_longhorn: bool = False) -> int:
     """The GiB of a disk with room for this many bytes, in steps of 10."""
-    return math.ceil((content + _SYSTEM) / _USABLE / GIB / 10) * 10
+    return math.ceil((content + _SYSTEM) / (longhorn_room.SHARE if with_longhorn else _USABLE) / GIB / 10) * 10
 
 
 def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, Any]]) -> int:
@@ -53,7 +54,7 @@ def image_bytes(nodes: Iterable[Mapping[str, Any]], pods: Iterable[Mapping[str, 
 
 @check(real_case="../long/moves/test_fit_of_talos.py::test_small_disk_blocks", reads=("source", "hosts"), sources="facts/talos#room-on-the-disk")
 def talos_disks_have_room(context: Context) -> CheckResult:
-    """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. A size that was not measured only warns."""
+    """The disks for Talos hold the images, and the volumes that are copied from the machines of K3s. Longhorn needs the full size of its claims."""
     plan = context.plan
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s")
@@ -64,17 +65,35 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     rooms = [room_on(size) for size in disks.values() if size] or [0]
     room = ", ".join(f"{max(room_on(size), 0) // GIB:.0f} GiB on {name}" for name, size in disks.items() if size)
     found = f"the volumes take {math.ceil(data / GIB)} GiB and the images {math.ceil(images / GIB)} GiB. Talos has room for {room}"
-    fix = f"a disk of {disk_for(data + images)} GiB holds all: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
+    replicas = longhorn_room.need_of_a_node(context, sizes, len(disks)) if sizes and disks else 0
+    enough = disk_for(max(data, replicas) + images, with_longhorn=bool(replicas))
+    fix = f"a disk of {enough} GiB holds all: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
     documents = (document for node in plan.nodes.values() for document in documents_of(node, plan))
     has_more = any(value_at(document, key) for document in documents for key in ("provisioning", "discovery", "machine.disks"))
     if min(rooms) <= 0 or sum(measured) + images > sum(rooms) or max(measured, default=0) > max(rooms):
         if unread := [name for name, size in disks.items() if not size]:
             return unknown(f"it is not known which disk Talos gets on {', '.join(unread)}", f"migrate preflight node {unread[0]}")
         return warn(f"{found}, without the volumes that your patches configure", fix) if has_more else block(found, fix)
+    if replicas and (lack := _lack_for_longhorn(context, replicas, disks, fix, has_more=has_more)):
+        return lack
     if data and data + images > min(rooms):
         doubt = "Kubernetes places a volume without regard to room" if len(measured) == len(sizes) else "Volumes that were not measured count as full"
         return warn(f"{found}. {doubt}", fix)
     return ok(found)
+
+
+def _lack_for_longhorn(context: Context, need: float, disks: Mapping[str, float], fix: str, *, has_more: bool) -> CheckResult | None:
+    """None: each known disk holds its replicas. `has_more`: the operator's patches configure further volumes."""
+    small = {name: room for name, size in disks.items() if size and (room := longhorn_room.room_on(size)) < need}
+    if not small:
+        return None
+    rooms = ", ".join(f"{room // GIB:.0f} GiB on {name}" for name, room in small.items())
+    found = f"the claims of Longhorn need {math.ceil(need / GIB)} GiB on each node, and it places {rooms}"
+    if len(small) < len(disks):
+        return warn(f"{found}. Some volumes can get fewer replicas", fix)
+    if has_more or longhorn_room.has_own_limits(context):
+        return warn(f"{found}, unless your patches or its settings give it more", fix)
+    return block(found, [fix, "or give a volume a smaller `size` in phases/apps.yaml"])
 
 
 def volume_sizes(context: Context, plan: Plan) -> Mapping[Volume, int | None]:

@@ -19,6 +19,7 @@ from portkey_migrate.commands.inspection.phases import phases
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import PlanInvalid
 from portkey_migrate.core.model import Selector
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan.document import UNDECIDED
 from portkey_migrate.systems import helm
 from tests.support.homes import HomeOf, answer, load, write
@@ -293,8 +294,9 @@ def test_cluster_of_the_operator_is_prepared_for_local_path_and_metallb(home_of,
     assert "speaker.ignoreExcludeLB=true" in plan.tasks["install-metallb"].commands.run[0]
 
 
-def test_disk_of_a_vm_holds_the_copied_claims(home_of):
+@pytest.mark.parametrize(("storage", "disk"), [("local-path", 250), ("longhorn", 300)])
+def test_disk_of_a_vm_holds_the_copied_claims(home_of, storage, disk):
     home = replace(home_of("solo"), vms={"solo": {"id": 100}}, all_at_once=True)
-    home.mounts[:] = [mount._replace(size="100Gi") for mount in home.mounts]
+    home.mounts[:] = [mount._replace(size="100Gi", storage=storage) for mount in home.mounts]
     target = yaml.safe_load(files(home)["phases/migration.yaml"])["target"]
-    assert (target["talos"], target["machines"]["disk"]) == ("v1.12.11", 250)
+    assert (target["talos"], target["machines"]["disk"]) == (PROPOSED_TALOS, disk)

@@ -3,6 +3,7 @@
 import json
 import re
 
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from tests.e2e.case import CASES, Case
 from tests.e2e.site.waiting import wait_for
 
@@ -64,7 +65,7 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
     answers = {
         "API server": "192.168.1.99",
         "MAC": '"bc:24:11:00:00:01"',
-        "installer": "factory.talos.dev/metal-installer/abc:v1.12.3",
+        "installer": f"factory.talos.dev/metal-installer/abc:{PROPOSED_TALOS}",
         "restic": "rest:http://192.168.1.1:8000/a",
     }
     text = re.sub(

@@ -3,13 +3,14 @@
 import json
 import re
 
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from tests.e2e.case import CASES, Case
 from tests.e2e.site.waiting import wait_for
 
 ANSWERS = {
     "API server": "192.168.1.99",
     "MAC": '"bc:24:11:00:00:01"',
-    "installer": "factory.talos.dev/metal-installer/abc:v1.12.3",
+    "installer": f"factory.talos.dev/metal-installer/abc:{PROPOSED_TALOS}",
     "restic": "rest:http://192.168.1.1:8000/a",
 }
 UNLISTED_KIND = {"apiVersion": "traefik.io/v1alpha1", "kind": "TLSStore", "metadata": {"namespace": "notes", "name": "notes"}, "spec": {}}

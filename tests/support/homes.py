@@ -19,6 +19,7 @@ from portkey_migrate.commands.session.plan_files import names
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan import loader
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.world import Simulation
@@ -29,7 +30,8 @@ from tests.support.lab_worlds import new_world
 
 #: Answers to what only the owner of a home knows, by a word of the question.
 ANSWERS = {
-    "API server": "192.168.0.99", "installer": "factory.talos.dev/installer/abc:v1.12.3", "router": "192.168.0.1", "DNS server": "192.168.0.1",
+    "API server": "192.168.0.99", "installer": f"factory.talos.dev/installer/abc:{PROPOSED_TALOS}", "router": "192.168.0.1",
+    "DNS server": "192.168.0.1",
     "ISO": "local:iso/talos.iso", "new disks": "local-lvm", "mapping": "zigbee", "MAC address": "bc:24:11:ad:b2:f3", "restic repository": "rest:http://192.168.0.5:8000/home",
 }  # fmt: skip
 

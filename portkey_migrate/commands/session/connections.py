@@ -305,7 +305,7 @@ def environment(options: Options, plan: Plan) -> Connections:
     if socket:
         from portkey_migrate.lab.connection.client import Lab
 
-        lab = Lab(socket)
+        lab = Lab(socket, talos=plan.target.facts.get("talos", ""))
         answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, lab.ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder

@@ -22,7 +22,7 @@ from portkey_migrate.lab.initial_objects import token
 from portkey_migrate.lab.machines import k3s_commands, talos_config
 from portkey_migrate.lab.machines.etcd import EtcdError
 from portkey_migrate.lab.machines.machine import Machine
-from portkey_migrate.lab.machines.talos import VERSION, Cluster, Running
+from portkey_migrate.lab.machines.talos import Cluster, Running
 from portkey_migrate.lab.machines.talos_config import Config, ConfigError
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
@@ -39,17 +39,18 @@ _LEAVE_INTERVAL, _LEAVE_TIMEOUT = 10.0, 300.0
 
 class _Command(FileCommands):
     def version_(self) -> Result:
+        version = self.talos.version
         text = (
-            f"\tTag:         {VERSION}\n\tSHA:         {hashlib.sha256(VERSION.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
+            f"\tTag:         {version}\n\tSHA:         {hashlib.sha256(version.encode()).hexdigest()[:8]}\n\tBuilt:       \n\tGo version:  go1.25.6\n"
         )
-        head = "Client:\n" + (f"Talos {VERSION}\n" if self.arguments.on("short") else text + "\tOS/Arch:     linux/amd64\n")
+        head = "Client:\n" + (f"Talos {version}\n" if self.arguments.on("short") else text + "\tOS/Arch:     linux/amd64\n")
         if self.arguments.on("client"):
             return {"stdout": head}
         if self.arguments.on("insecure"):
             why = rpc_error("Unimplemented", "API is not implemented in maintenance mode")
             return {"code": 1, "stdout": head + "Server:\n", "stderr": f"error getting version: {why}\n"}
         one = self._node()
-        return {"stdout": f"{head}Server:\n\tNODE:        {self.talos.addresses(one)[0]}\n\tTag:         v1.12.3\n\tEnabled:     RBAC\n"}
+        return {"stdout": f"{head}Server:\n\tNODE:        {self.talos.addresses(one)[0]}\n\tTag:         {version}\n\tEnabled:     RBAC\n"}
 
     def _node(self) -> Running:
         """The machine that the command talks to. It accepts only a client of its own cluster, or any client in maintenance mode."""
@@ -287,7 +288,9 @@ class _Command(FileCommands):
         if not self.talos.member_of(running) and self.world.now > running.joins_until:
             state, event = "Failed", "Failed to run pre stage: failed to build initial etcd cluster"
         head = ["NODE", "SERVICE", "STATE", "HEALTH", "LAST CHANGE", "LAST EVENT"]
-        return {"stdout": options.table([head, [self.arguments.get("nodes"), "etcd", state, "?", "1s ago", event]])}
+        is_worker = running.config is not None and not running.config.is_control_plane
+        service = ["apid", "Running", "OK", "1s ago", "Health check successful"] if is_worker else ["etcd", state, "?", "1s ago", event]
+        return {"stdout": options.table([head, [self.arguments.get("nodes"), *service]])}
 
     def list_(self) -> Result:
         one, path = self._node(), next(iter(self.arguments.words), "/")

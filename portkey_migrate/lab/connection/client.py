@@ -30,7 +30,7 @@ class LabDisconnected(ConnectionError):
 class LabConnection:
     """The connection of one thread."""
 
-    def __init__(self, path: str, session: str, actor: str) -> None:
+    def __init__(self, path: str, session: str, actor: str, talos: str = "") -> None:
         self._sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._sock.connect(path)
         self._unpacker = Unpacker()
@@ -38,7 +38,7 @@ class LabConnection:
         self._last_id = 0
         self.actor = actor
         self.now = 0.0
-        self.hello, _ = self.ask({"do": "hello", "session": session, "actor": actor, "pid": os.getpid()})
+        self.hello, _ = self.ask({"do": "hello", "session": session, "actor": actor, "pid": os.getpid(), "talos": talos})
 
     def tell(self, header: Header, body: bytes = b"") -> None:
         self._sock.sendall(pack(header, body))
@@ -65,11 +65,12 @@ class LabConnection:
 class Lab:
     """The ports of one command in the lab."""
 
-    def __init__(self, path: str, session: str = "", actor: str = "main") -> None:
+    def __init__(self, path: str, session: str = "", actor: str = "main", talos: str = "") -> None:
+        """`talos`: the version in the plan, which the operator of the lab has installed."""
         self._path = path
         self._thread = threading.local()
         self._last_channel = 0
-        connection = LabConnection(path, session, actor)
+        connection = LabConnection(path, session, actor, talos)
         self._thread.connection = connection
         self.session: str = connection.hello["session"]
         self.world: str = connection.hello["world"]

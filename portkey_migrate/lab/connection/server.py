@@ -259,6 +259,8 @@ class Server:
             self.world.sessions += 1
             number = self.world.sessions
             session = self.sessions[f"s{number}"] = Session(f"s{number}", number)
+        if header.get("talos"):
+            self.world.talos.version = header["talos"]
         actor.session, actor.name = session, header["actor"]
         session.actors[actor.name] = actor  # replaces the announced actor and keeps its position in the order
         pid = header["pid"] if self.by_hand else 1000 + session.number

@@ -24,7 +24,6 @@ from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.world import Simulation
 
 NAME = "talos"
-VERSION = "v1.12.3"
 _JOIN_INTERVAL = 3.5  # seconds between two attempts to join etcd
 _PROMOTE_INTERVAL = 15.0
 _BOOT_TIMEOUT = 4200.0  # a machine whose services have not all started by then reboots
@@ -74,6 +73,7 @@ class Talos:
     """The part `talos` of the simulation."""
 
     world: Simulation
+    version: str = "v1.12.3"  # of talosctl and of new machines; a command sets that of its plan
     running: dict[str, Running] = field(default_factory=dict)
     boots: dict[str, int] = field(default_factory=dict)
     clusters: list[Cluster] = field(default_factory=list)
@@ -318,7 +318,7 @@ class Talos:
         labels = config.node_labels | ({role: ""} if config.is_control_plane else {})
         facts = {"ip": self.addresses(one)[0], "cpu": str(computer.cpu), "memory": f"{computer.memory}Mi", "labels": labels}
         taints = [] if config.accepts_pods and not (self.refuses_pods and config.is_control_plane) else [{"key": role, "effect": "NoSchedule"}]
-        clusters.register_node(self.world, found.name, config.hostname, facts, f"Talos ({VERSION})", taints)
+        clusters.register_node(self.world, found.name, config.hostname, facts, f"Talos ({self.version})", taints)
 
     def renew_certificates(self, running: Running) -> None:
         """The kubelet replaces the API server some seconds later. The lab has its mirror Pod only from now on."""

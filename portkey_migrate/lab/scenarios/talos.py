@@ -190,8 +190,8 @@ def talos_still_runs(world: Simulation, _app: str) -> None:
 
 @scenario(subject="node")
 def talosctl_of_another_version(world: Simulation, _node: str) -> None:
-    """The operator has installed talosctl v1.14.0.
+    """The operator has installed talosctl v1.11.0.
 
-    The operator's talosctl is newer than the machines (facts/talos#talosctl-has-the-version-of-the-machines).
+    The operator's talosctl is older than the machines (facts/talos#talosctl-has-the-version-of-the-machines).
     """
-    world.commands["talosctl"] = partial(answering, "version", reply("Client:\n\tTag:         v1.14.0\n\tSHA:         0000000\n"))
+    world.commands["talosctl"] = partial(answering, "version", reply("Client:\n\tTag:         v1.11.0\n\tSHA:         0000000\n"))

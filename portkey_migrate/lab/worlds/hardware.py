@@ -21,7 +21,7 @@ from portkey_migrate.lab.pve.vms import Snapshot, Storage, Vm, Volume, connect
 from portkey_migrate.lab.world import Simulation
 
 #: What a host or VM has unless the world's file says otherwise.
-_HOST = {"memory": 65536, "local-lvm": 400, "isos": ["talos-v1.12.3-nocloud-amd64.iso", "talos-v1.12.11-nocloud-amd64.iso"]}
+_HOST = {"memory": 65536, "local-lvm": 400, "isos": [f"talos-{version}-nocloud-amd64.iso" for version in ("v1.12.3", "v1.12.11", "v1.14.1")]}
 _DISK = 64  # GiB
 _CONFIG = {"scsihw": "virtio-scsi-single", "agent": "1", "ostype": "l26", "onboot": "1", "sockets": "1"}
 #: What a machine can boot.

@@ -16,6 +16,7 @@ from portkey_migrate.systems.talos.talosctl import parse_resources, parse_table
 from tests.e2e.conversion import FACTS, Conversion, connect_talos
 from tests.e2e.site import hardware, talos_root
 from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.talos_root import VERSION
 from tests.e2e.vm import initramfs, installer
 from tests.e2e.vm.drives import OWNER, Drive
 from tests.e2e.vm.machine import PATIENCE, VirtualMachine
@@ -163,7 +164,7 @@ def test_talos_mounts_a_data_disk_by_its_uuid_and_leaves_another_alone(vm, tmp_p
     vm.drives["S200"].fill_with_xfs(STAYS, film)
     carried, other = usb_drive("U1", CARRIED, film), usb_drive("U2", OTHER, film)
     checksum = other.checksum()
-    talos = RunningTalos(vm, tmp_path, map(existing_volumes.document, (STAYS, CARRIED)))
+    talos = RunningTalos(vm, tmp_path, [existing_volumes.document(uuid, VERSION) for uuid in (STAYS, CARRIED)])
 
     def assert_same_film(uuid):
         vm.wait_for(f"the mount of {uuid}", lambda: talos.mounts(uuid))

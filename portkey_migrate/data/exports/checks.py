@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, bl
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
 from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS, exports_of
+from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.traffic.external_dns import host_names
 
 _SHOWN = 8
@@ -48,7 +49,7 @@ def _warning_about_key(context: Context) -> CheckResult | None:
     key = exports_of(context).key()
     if key["copied"] or not key["exists"]:
         return None
-    fix = shell_line(["install", "-D", "-m", "600", key["file"], key["copy"] or "FOLDER/restic-password"])
+    fix = private_copy_command(key["file"], key["copy"] or "FOLDER/restic-password")
     return warn(f"{key['file']} is the only copy of the password of the exports", fix, cluster="source")
 
 

@@ -14,7 +14,8 @@ from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.model import Node, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor, plan_problems
-from portkey_migrate.core.text import count, listed, shell_line
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     CONTROL_PLANE_LABEL,
@@ -35,6 +36,9 @@ from portkey_migrate.machines.talos.steps import pins_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.systems.talos.documents import GUEST_AGENT, SCHEMATIC
+from portkey_migrate.systems.talos.private_folder import private_copy_command
+from portkey_migrate.systems.talos.talosctl import download
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _MACHINES = Ref("talos", "Machine", "", "")
@@ -63,15 +67,15 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     """`talosctl` has the minor version of Talos that the plan installs."""
     wanted = context.plan.target.facts.get("talos", "")
     if not wanted:
-        return unknown("the plan does not say which version of Talos the machines get", "target: {talos: v1.12.11}", cluster="talos")
+        return unknown("the plan does not say which version of Talos the machines get", f"target: {{talos: {PROPOSED_TALOS}}}", cluster="talos")
     try:
         found = talos_of(context).version()
     except Usage as error:  # it is not installed, which is reported like a failed check
-        return block(error.what, error.why, value="", threshold=wanted, cluster="talos")
+        return block(error.what, download(wanted), value="", threshold=wanted, cluster="talos")
     values = {"value": found, "threshold": wanted, "cluster": "talos"}
     if minor(found) != minor(wanted):
         why = f"talosctl is {found or 'of an unknown version'}, and the machines get Talos {wanted}"
-        return block(why, ["talosctl version --client", f"# install talosctl {wanted}"], **values)
+        return block(why, download(wanted), **values)
     return ok(f"talosctl is {found}", **values)
 
 
@@ -85,7 +89,7 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
     if secrets["copied"]:
         return ok(f"{secrets['copy']} has the same content", **values)
     copy = secrets["copy"] or "FOLDER/secrets.yaml"
-    fix = shell_line(["install", "-D", "-m", "600", secrets["file"], copy])
+    fix = private_copy_command(secrets["file"], copy)
     settings = [] if secrets["copy"] else ["# then add to your settings: talos: {backup: FOLDER}"]
     return warn(f"{secrets['file']} is the only copy of the new cluster's secrets", [fix, *settings], **values)
 
@@ -103,7 +107,8 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
     if invalid:
         why = "; ".join(f"{name}: {reason}" for name, reason in invalid.items())
-        return block(f"Talos refuses the machine configuration of {why}", "correct the node or its patches in phases/migration.yaml", **values)
+        fix = "correct the node or its patches in phases/migration.yaml (docs/machines.md#versions-of-talos)"
+        return block(f"Talos refuses the machine configuration of {why}", fix, **values)
     return ok(f"valid for {', '.join(results)}", **values)
 
 
@@ -192,7 +197,8 @@ def node_has_joined(context: Context) -> CheckResult:
     values["cluster"] = "target"
     if node is None or not is_node_ready(node):
         watch = Ref("target", "Node", "", "")
-        return not_yet(f"{name} is {'not in the cluster' if node is None else 'not Ready'}", watch=watch, waits_for="the node to be Ready", **values)
+        state = "not in the cluster" if node is None else "not Ready"
+        return _with_waiting_services(context, not_yet(f"{name} is {state}", watch=watch, waits_for="the node to be Ready", **values))
     has_role = CONTROL_PLANE_LABEL in node["metadata"].get("labels", {})
     if is_control_plane or has_role:
         members = {one["name"]: one["learner"] for one in talos_of(context).members(address)}
@@ -203,11 +209,26 @@ def node_has_joined(context: Context) -> CheckResult:
     # The Node of a control plane can be Ready before its API server runs, and before it has its role (facts/talos#joining).
     if machine["stage"] != "running" or (is_control_plane and not (machine["ready"] and has_role)):
         state = state_of(machine) if machine["stage"] != "running" else "is not ready in Talos" if has_role else f"lacks {CONTROL_PLANE_LABEL}"
-        return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="Talos to start all its services", **values)
+        return _with_waiting_services(context, not_yet(f"{name} {state}", watch=_MACHINES, waits_for="Talos to start all its services", **values))
     if address not in (reported := addresses_of(node)):
         fix = "unless that is intended, set machine.kubelet.nodeIP.validSubnets in its configuration"
         return warn(f"{name} has joined with the address {', '.join(reported)}, not {address}", fix, **values)
     return ok(f"{name} has joined the new cluster", **values)
+
+
+def _with_waiting_services(context: Context, result: CheckResult) -> CheckResult:
+    """Adds the services that have not started, with Talos' reasons. One is enough to keep the machine `booting`."""
+    name, address = _machine(context)
+    try:
+        services = talos_of(context).services(address)
+    except Unreachable:  # it can be restarting
+        return result
+    waiting = {service: status["event"] for service, status in services.items() if status["state"] not in ("Running", "Finished", "Skipped")}
+    if f"ext-{GUEST_AGENT}" in waiting:
+        result = result.changed(
+            fix=f"the VM needs the agent's port: add siderolabs/{GUEST_AGENT} to {SCHEMATIC}, roll {name} back and convert it again"
+        )
+    return result.changed(message="; ".join([result.message, *(f"{service}: {event}" for service, event in waiting.items())]))
 
 
 # ---- the bootstrap ----
@@ -299,6 +320,7 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
     allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
     fixes = [talosctl_line(context, control_plane_addresses(context)[name], "patch", "machineconfig", "--patch", allow) for name in refusing]
+    fixes.append("# if a configuration has a KubeNodeConfig, remove the taint there instead")
     return block(f"these control planes accept no Pods: {', '.join(refusing)}", fixes, **values)
 
 

@@ -32,6 +32,7 @@ from portkey_migrate.systems.talos import install_disk, network
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.configuration import Installer, installer_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
+from portkey_migrate.systems.talos.private_folder import private_copy_command
 
 _CASES = "test_talos_installation.py"
 _NAME_A_TIME_SERVER = (
@@ -186,7 +187,7 @@ def talos_secrets_fit(context: Context) -> CheckResult:
     }
     planes = [str(own[node.config]) for node in context.plan.nodes.values() if node.config and node.becomes == "controlplane"]
     fix = [
-        shell_line(["install", "-D", "-m", "600", "YOUR/secrets.yaml", secrets["file"]]),
+        private_copy_command("YOUR/secrets.yaml", secrets["file"]),
         "# without that file, make it from the configuration of a control plane:",
         shell_line(["talosctl", "gen", "secrets", "--from-controlplane-config", next(iter(planes), "controlplane.yaml")]),
     ]

@@ -108,7 +108,7 @@ class Needs:
         if machine.new is not None:
             offers |= {"cpu": machine.new["cpu"], "memory": machine.new["memory"] * MIB}
         for document in documents_of(machine, self.plan):
-            labels |= value_at(document, "machine.nodeLabels") or {}
+            labels |= value_at(document, "labels" if document.get("kind") == "KubeNodeConfig" else "machine.nodeLabels") or {}
             limits = (value_at(document, f"machine.kubelet.{key}") for key in ("extraConfig.maxPods", "extraArgs.max-pods"))
             offers["pods"] = next(filter(None, limits), offers["pods"])
         disk = machine.machine.disk * GIB if machine.vm else None if machine.install_disk else value_at(node, "status.capacity.ephemeral-storage")

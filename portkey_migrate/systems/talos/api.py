@@ -109,7 +109,7 @@ class Talos(Talosctl, System):
                 self._change(ref, [*network.VIRTUAL_ADDRESS_PATCH, *access(ref.namespace)], self.virtual_address_patch(ref.namespace, ref.name))
                 self._clock.sleep(_POLL_INTERVAL)  # Talos replies a moment before its certificates have a new version
             case existing_volumes.EXISTING_VOLUME, "create" | "delete":
-                self._change(ref, [*_patch_of_volume(change), *access(ref.namespace)])
+                self._change(ref, [*_patch_of_volume(change, self.talos), *access(ref.namespace)])
             case "Etcd", "create":
                 self._change(ref, ["bootstrap", *access(ref.namespace)])
             case "Etcd", "delete" if seen.object is not None and "through" in seen.object:
@@ -127,7 +127,7 @@ class Talos(Talosctl, System):
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         """Only a disk with data is part of the rollback of an app."""
         is_volume = change.ref.kind == existing_volumes.EXISTING_VOLUME
-        return [self.command(change.ref.namespace, words) for words in (_patch_of_volume(change), ["mounts"])] if is_volume else []
+        return [self.command(change.ref.namespace, words) for words in (_patch_of_volume(change, self.talos), ["mounts"])] if is_volume else []
 
     def _create_file(self, ref: Ref, command: Sequence[str]) -> str:
         """Writes what the command prints to the file of this object. Returns its uid."""
@@ -152,8 +152,9 @@ class Talos(Talosctl, System):
         raise SendRefused(ran.code, "talosctl", message)
 
 
-def _patch_of_volume(change: Change) -> list[str]:
-    return ["patch", "machineconfig", "--mode", "no-reboot", "--patch", existing_volumes.patch(change.ref.name, mounted=change.after is not None)]
+def _patch_of_volume(change: Change, talos: str) -> list[str]:
+    patch = existing_volumes.patch(change.ref.name, talos, mounted=change.after is not None)
+    return ["patch", "machineconfig", "--mode", "no-reboot", "--patch", patch]
 
 
 def talos_of(context: Context) -> Talos:

@@ -15,13 +15,17 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
+from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
+from portkey_migrate.systems.talos.existing_volumes import mount_options
 
 #: The name of the main card in the configuration. A link keeps it even if Linux gives it another name.
 _LINK = "net0"
-#: talosctl would take this image in its own version, which can be a later one than the plan's.
-_INSTALLER = "ghcr.io/siderolabs/installer"
+#: The newest form of the configuration that has the fields of `Setup.patch`. Later versions of Talos read it too (facts/talos#talos-114).
+_CONTRACT = "v1.13"
+#: The ID that the Image Factory gives to a schematic without extensions.
+_NO_EXTENSIONS = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 _LOCAL_PATH, _LONGHORN = "local-path-provisioner", "/var/lib/longhorn"
 _SECOND_METRIC = 2048  # a default route that DHCP gives another card comes after that of the main card
 _DEFAULT_TIME_SERVER = "time.cloudflare.com"
@@ -69,7 +73,7 @@ class Setup:
             kubernetes=facts.get("kubernetes", ""),
             gateway=node.machine.gateway or network.gateway(hardware, own_address),
             nameserver=node.machine.nameserver,
-            installer=node.machine.installer,
+            installer=_planned_installer(node, plan),
             pods=facts.get("pods", ""),
             services=facts.get("services", ""),
             patches=tuple(str(home / patch) for patch in node.machine.patches),
@@ -90,7 +94,7 @@ class Setup:
         patch = f"--config-patch-{_ROLES[self.role]}"
         return [
             "gen", "config", self.cluster, self.endpoint, *(["--with-secrets", secrets] if secrets else []),
-            "--talos-version", self.talos, "--kubernetes-version", self.kubernetes,
+            "--talos-version", min(self.talos, _CONTRACT, key=minor), "--kubernetes-version", self.kubernetes,
             "--install-image", self.installer or default_installer(self.talos), "--install-disk", self.disk,
             "--with-docs=false", "--with-examples=false", patch, "@/dev/stdin", *(word for file in self.patches for word in (patch, f"@{file}")),
             "--output-types", self.role, "--output", "-",
@@ -122,7 +126,7 @@ class Setup:
         if self.role == "controlplane":
             documents.append(_document("Layer2VIPConfig", name=self.vip, link=_LINK))
         if not any(document.get("kind") == "UserVolumeConfig" and document.get("name") == _LOCAL_PATH for document in patched):
-            documents.append(_document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory"))
+            documents.append(_document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory", **mount_options(self.talos)))
         return _yaml(documents)
 
     def _links(self) -> Iterator[Mapping[str, Any]]:
@@ -141,8 +145,14 @@ class Setup:
                 yield _document("DHCPv4Config", name=name, routeMetric=_SECOND_METRIC, ignoreHostname=True)
 
 
-def default_installer(version: str) -> str:
-    return f"{_INSTALLER}:{version}"
+def default_installer(version: str, platform: str = "metal") -> str:
+    """The image without extensions. talosctl would name that of its own version, which can be a later one than the plan's."""
+    repository = f"factory.talos.dev/{platform}-installer/{_NO_EXTENSIONS}" if minor(version) >= (1, 14) else "ghcr.io/siderolabs/installer"
+    return f"{repository}:{version}"
+
+
+def _planned_installer(node: Node, plan: Plan) -> str:
+    return node.machine.installer or default_installer(plan.target.facts.get("talos", ""), "nocloud" if node.vm else "metal")
 
 
 def _longhorn_mount(patched: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
@@ -174,7 +184,7 @@ class Installer(NamedTuple):
 def installer_of(node: Node, plan: Plan) -> Installer:
     """Finds the image from which a machine installs Talos, in the plan and in the operator's patches or configuration."""
     documents = documents_of(node, plan)
-    planned = "" if node.config else node.machine.installer or default_installer(plan.target.facts.get("talos", ""))
-    named = [str(image) for document in documents if (image := value_at(document, "machine.install.image"))]
+    planned = "" if node.config else _planned_installer(node, plan)
+    named = [str(image) for document in documents for key in ("machine.install.image", "installer.image") if (image := value_at(document, key))]
     has_own_access = any(document.get("kind") in _REGISTRY_SETTINGS or value_at(document, "machine.registries") for document in documents)
     return Installer([planned, *named][-1], has_own_access)

@@ -5,18 +5,26 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from portkey_migrate.core.model.talos_settings import minor
+
 EXISTING_VOLUME, KIND = "ExistingVolume", "ExistingVolumeConfig"  # of a `Ref`, and of its document
 #: Talos also mounts vfat, but reads no UUID from it.
 FILE_SYSTEMS = ("ext4", "xfs")
 
 
-def document(uuid: str) -> dict[str, Any]:
-    """With this kind, Talos never partitions or formats."""
-    return {"apiVersion": "v1alpha1", "kind": KIND, "name": uuid, "discovery": {"volumeSelector": {"match": f'volume.uuid == "{uuid}"'}}}
+def mount_options(talos: str) -> dict[str, Any]:
+    """The keys with which an app can run programs from a volume, as on K3s. Talos 1.14 would mount it with `noexec`."""
+    return {"mount": {"secure": False}} if minor(talos) >= (1, 14) else {}
 
 
-def patch(uuid: str, *, mounted: bool) -> str:
-    return json.dumps(document(uuid) if mounted else {"apiVersion": "v1alpha1", "kind": KIND, "name": uuid, "$patch": "delete"})
+def document(uuid: str, talos: str) -> dict[str, Any]:
+    """With this kind, Talos never partitions or formats. `talos`: its version."""
+    discovery = {"volumeSelector": {"match": f'volume.uuid == "{uuid}"'}}
+    return {"apiVersion": "v1alpha1", "kind": KIND, "name": uuid, "discovery": discovery, **mount_options(talos)}
+
+
+def patch(uuid: str, talos: str, *, mounted: bool) -> str:
+    return json.dumps(document(uuid, talos) if mounted else {"apiVersion": "v1alpha1", "kind": KIND, "name": uuid, "$patch": "delete"})
 
 
 def mount_point(uuid: str) -> str:

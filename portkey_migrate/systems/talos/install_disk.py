@@ -6,6 +6,7 @@ the disk is not certain.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -18,13 +19,20 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.talos.documents import documents_in
 
 _BY_ID = "/dev/disk/by-id/"
+#: The expressions of an `UnattendedInstallConfig` that name one disk.
+_ONE_DISK = re.compile(r"""disk\.dev_path *== *["'](/dev/\w+)["']|["'](/dev/disk/[^"']+)["'] +in +disk\.symlinks""")
 
 
 def own_install(node: Node, home: str) -> Mapping[str, Any] | None:
-    """The part `machine.install` of the operator's own configuration. None: the node has no such configuration."""
+    """The disk of the operator's own configuration, in the form of `machine.install`. None: the node has no such configuration."""
     if not node.config:
         return None
-    parts = (value_at(document, "machine.install") for document in documents_in(Path(home) / node.config))
+    documents = documents_in(Path(home) / node.config)
+    for document in documents:
+        if document.get("kind") == "UnattendedInstallConfig":  # any other expression could match each disk
+            found = _ONE_DISK.fullmatch(str(value_at(document, "provisioning.diskSelector.match")).strip())
+            return {"disk": found[1] or found[2]} if found else {"diskSelector": {}}
+    parts = (value_at(document, "machine.install") for document in documents)
     return next((part for part in parts if isinstance(part, Mapping)), {})
 
 
@@ -58,7 +66,7 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
     found = named([disk for disk in hardware.disks if is_named or not disk.is_kept], node, own)
     if kept := next((disk for disk in found if disk.is_kept), None):
         raise Blocked(f"Talos would erase {kept} of {node.name}, which an app keeps as its data disk", why=_advice(hardware.disks, node))
-    use_link = f"in machine.install of {node.config}, remove `diskSelector`, and set `disk` to the disk's link in {_BY_ID}"
+    use_link = f"in {node.config}, name the disk only by its link in {_BY_ID} (docs/machines.md#your-own-configuration-or-a-cluster-that-exists)"
     if len(found) > 1:
         raise Blocked(f"the diskSelector of {node.name} could match {_listed(found)}", why=use_link)
     for disk in found:
@@ -128,7 +136,7 @@ def _listed(disks: Sequence[Disk]) -> str:
 def _advice(disks: Sequence[Disk], node: Node) -> str:
     """Proposes only a disk that is empty."""
     if node.config:
-        return f"correct machine.install in {node.config}"
+        return f"correct the disk for the installation in {node.config}"
     empty = [disk for disk in disks if not disk.content]
     if len(empty) == 1:
         return f"for the empty disk, add to {node.name} in phases/migration.yaml: install-disk: {empty[0].lasting_name}"

@@ -103,7 +103,7 @@ def _routes(link: Link, default: str, plan: Plan) -> Iterator[Mapping[str, str]]
 # ---- a further virtual address of a running control plane (facts/talos#a-second-virtual-address) ----
 
 VIRTUAL_ADDRESS = "VirtualAddress"
-_DOCUMENT = "Layer2VIPConfig"
+_DOCUMENT, _API_SERVER = "Layer2VIPConfig", "KubeAPIServerConfig"
 #: The arguments of `talosctl`, which reads the patch from its input. It fails if the change would need a restart.
 VIRTUAL_ADDRESS_PATCH = ("patch", "machineconfig", "--mode", "no-reboot", "--patch", "@/dev/stdin")
 
@@ -117,8 +117,12 @@ def link_of_first_address(configuration: Sequence[Mapping[str, Any]]) -> str:
     return next((str(value_at(document, "link")) for document in configuration if document.get("kind") == _DOCUMENT), "")
 
 
-def virtual_address_patch(address: str, link: str) -> str:
+def virtual_address_patch(address: str, link: str, configuration: Sequence[Mapping[str, Any]] = ()) -> str:
     """Talos appends to both lists of names, and adds a document with a new name."""
-    names = {"machine": {"certSANs": [address]}, "cluster": {"apiServer": {"certSANs": [address]}}}
-    documents = names, {"apiVersion": "v1alpha1", "kind": _DOCUMENT, "name": address, "link": link}
+    main: dict[str, Any] = {"machine": {"certSANs": [address]}}
+    documents = [main, {"apiVersion": "v1alpha1", "kind": _DOCUMENT, "name": address, "link": link}]
+    if any(document.get("kind") == _API_SERVER for document in configuration):  # Talos refuses it together with the older field
+        documents.append({"apiVersion": "v1alpha1", "kind": _API_SERVER, "certExtraSANs": [address]})
+    else:
+        main["cluster"] = {"apiServer": {"certSANs": [address]}}
     return "".join(f"---\n{json.dumps(document)}\n" for document in documents)

@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 from typing import TypedDict
 
+from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.local.credential_files import require_private
 
 
@@ -64,3 +65,8 @@ def _sync(folder: Path) -> None:
         os.fsync(handle)
     finally:
         os.close(handle)
+
+
+def private_copy_command(file: str, copy: str) -> str:
+    """The command for a copy that only the operator can read. Only GNU's `install` could also create the folder."""
+    return " && ".join(map(shell_line, (["mkdir", "-p", "-m", "700", str(Path(copy).parent)], ["install", "-m", "600", file, copy])))

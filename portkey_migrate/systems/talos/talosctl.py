@@ -19,9 +19,11 @@ from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hardware import is_boot_medium, is_disk
+from portkey_migrate.systems.local.computer import this_computer
 from portkey_migrate.systems.output import not_understood, parsing
 from portkey_migrate.systems.talos import existing_volumes, network
 from portkey_migrate.systems.talos.configuration import Setup
@@ -105,6 +107,12 @@ _NO_CONNECTION = ("while dialing", "DeadlineExceeded")
 _PANIC_IN_DIFFERENCE = "code = Internal desc = runtime error: index out of range"
 
 
+def download(version: str) -> list[str]:
+    """The commands that install this talosctl on this computer. A package manager has only the newest one."""
+    url = f"https://github.com/siderolabs/talos/releases/download/v{version.removeprefix('v')}/talosctl-{'-'.join(this_computer())}"
+    return [shell_line(["curl", "-fLo", "talosctl", url]), "chmod +x talosctl # then move it to the front of your PATH"]
+
+
 class MachineStatus(TypedDict):
     stage: str  # `absent` if Talos does not answer
     ready: bool
@@ -141,19 +149,20 @@ class Talosctl:
     def run(self, arguments: Sequence[str], timeout: float = READ, stdin: str = "") -> CommandResult:
         """Runs `talosctl` if its minor version is that of the machines."""
         if not self.talos:
-            raise Blocked("the plan does not say which version of Talos the machines get", why="target: {talos: v1.12.11}", hint="migrate lint")
+            raise Blocked(
+                "the plan does not say which version of Talos the machines get", why=f"target: {{talos: {PROPOSED_TALOS}}}", hint="migrate lint"
+            )
         if minor(self.version()) != minor(self.talos):
             show = shell_line([*self.words, "version", "--client"])
             found = self.version() or "of an unknown version"
-            raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint=show)
+            raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint="\n".join(download(self.talos)))
         return self._run([*self.words, *arguments], timeout, stdin)
 
     def version(self) -> str:
         if not self._version:
             ran = self._run([*self.words, "version", "--client"], READ)
             if ran.code == NOT_FOUND:
-                why = f"install talosctl {self.talos}: https://docs.siderolabs.com/talos/v1.12/getting-started/talosctl"
-                raise Usage(f"{self.words[0]} is not installed", why=why, hint="talosctl version --client")
+                raise Usage(f"{self.words[0]} is not installed", hint="\n".join(download(self.talos or PROPOSED_TALOS)))
             self._version = parse_version(ran.stdout)
         return self._version
 
@@ -222,11 +231,12 @@ class Talosctl:
         return found
 
     def virtual_address_patch(self, address: str, virtual: str) -> str:
-        link = network.link_of_first_address(self.running_configuration(address))
+        configuration = self.running_configuration(address)
+        link = network.link_of_first_address(configuration)
         if not link:
             found = self._configured("addresses", address, "address", "linkName")
             link = next((str(spec["linkName"]) for spec in found if str(spec["address"]).startswith(f"{address}/")), "")
-        return network.virtual_address_patch(virtual, link)
+        return network.virtual_address_patch(virtual, link, configuration)
 
     def try_virtual_address(self, address: str, virtual: str) -> str:
         """Why the machine refuses a dry run of this change; "" if it does not."""

@@ -37,6 +37,7 @@ class Machine:
     etcd: str = "Preparing"  # the state of this service
     is_bootstrapped: bool = False  # although etcd has no data yet
     boots_from_disk: bool = True
+    waiting_service: str = ""
 
 
 @dataclass
@@ -76,7 +77,10 @@ class Talosctl:
                 return "/dev/stdin is valid for metal mode\n"
         machine = self._reach(options, changes=command == "apply-config")
         if command == "service":
-            return f"NODE   SERVICE   STATE       LAST EVENT\nnode   etcd      {machine.etcd:<9}   words of Talos\n"
+            rows = [("SERVICE", "STATE", "LAST EVENT"), ("apid", "Running", "Health check successful")]
+            rows += [("etcd", machine.etcd, "words of Talos")] if machine.role == "controlplane" else []
+            rows += [(machine.waiting_service, "Waiting", "Waiting for a file")] if machine.waiting_service else []
+            return "".join(f"{name:<24}{state:<12}{event}\n" for name, state, event in rows)
         return self._ask(command, machine, words, stdin)
 
     def _config(self, words: list[str], options: dict[str, list[str]], stdin: str) -> str:
@@ -125,7 +129,9 @@ class Talosctl:
             case "machinestatus":
                 status = {"ready": not machine.name or (machine.has_data and machine.has_api_server), "unmetConditions": []}
                 waits = machine.role == "controlplane" and not machine.has_data and not machine.is_bootstrapped
-                return _resource("machine", stage="booting" if waits else "running" if machine.name else "maintenance", status=status)
+                return _resource(
+                    "machine", stage="booting" if waits or machine.waiting_service else "running" if machine.name else "maintenance", status=status
+                )
             case "links":
                 return _resource("lo", type="loopback", kind="") + _resource("eth0", type="ether", kind="", hardwareAddr=machine.mac.upper())
             case "addresses":

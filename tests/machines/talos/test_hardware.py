@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Node
-from portkey_migrate.core.model.hardware import Disk
+from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos import install_disk, network
 
@@ -88,3 +88,12 @@ def test_selector_with_the_serial_of_a_sata_disk_is_refused_while_k3s_runs():
     found = parsed([disk("sda", serial="A"), disk("sdb", serial="B")])
     with pytest.raises(Blocked, match=r"another serial, or none, for /dev/sdb"):
         install_disk.chosen(found, Node("attic", 0, "controlplane", config="own.yaml"), {"diskSelector": {"serial": "B"}})
+
+
+@pytest.mark.parametrize("match", ['disk.dev_path == "/dev/sda"', '"/dev/disk/by-id/ata-photos" in disk.symlinks', "disk.rotational"])
+def test_own_configuration_of_talos_1_14_does_not_erase_a_kept_disk(tmp_path, match):
+    (tmp_path / "own.yaml").write_text(json.dumps({"kind": "UnattendedInstallConfig", "provisioning": {"diskSelector": {"match": match}}}))
+    node = Node("attic", 0, "worker", config="own.yaml")
+    kept = Disk(name="/dev/sda", size=10**12, links=("/dev/disk/by-id/ata-photos",), is_kept=True)
+    with pytest.raises(Blocked, match="which an app keeps as its data disk"):
+        install_disk.chosen(Hardware((kept, Disk(name="/dev/sdb", size=10**11, serial="S2"))), node, install_disk.own_install(node, tmp_path))

@@ -53,7 +53,9 @@ def test_control_plane_that_has_stopped_looking_for_etcd_is_not_waited_for(clust
     assert "talosctl reboot" in result.fix
 
 
-def test_version_of_talosctl(home: Home) -> None:
+def test_version_of_talosctl(home, monkeypatch):
+    monkeypatch.setattr("platform.system", lambda: "Darwin")
+    monkeypatch.setattr("platform.machine", lambda: "arm64")
     assert verdict(home, "talosctl-has-the-machines-version") == "ok"
     home.talosctl.version = "v1.12.6"
     home.systems["talos"] = home.new_talos()
@@ -62,7 +64,7 @@ def test_version_of_talosctl(home: Home) -> None:
     home.systems["talos"] = home.new_talos()
     result = run(home, "talosctl-has-the-machines-version")
     assert (result.verdict, result.message) == ("block", "talosctl is v1.14.0, and the machines get Talos v1.12.3")
-    assert result.fix.splitlines()[0] == "talosctl version --client"
+    assert result.fix.splitlines()[0] == "curl -fLo talosctl https://github.com/siderolabs/talos/releases/download/v1.12.3/talosctl-darwin-arm64"
 
 
 def test_only_copy_of_the_secrets_is_a_warning(home: Home) -> None:
@@ -71,7 +73,7 @@ def test_only_copy_of_the_secrets_is_a_warning(home: Home) -> None:
     home.run(MakeSecrets())
     result = run(home, "talos-secrets-are-backed-up")
     assert (result.verdict, "is the only copy" in result.message) == ("warn", True)
-    assert result.fix.startswith(f"install -D -m 600 {home.credentials}/secrets.yaml FOLDER/secrets.yaml")
+    assert result.fix.startswith(f"mkdir -p -m 700 FOLDER && install -m 600 {home.credentials}/secrets.yaml FOLDER/secrets.yaml")
     home.backup = home.folder / "usb"
     home.backup.mkdir()
     home.systems["talos"] = home.new_talos()
@@ -246,6 +248,14 @@ def test_node_has_joined(cluster: Home, fault: Callable[[Home], None]) -> None:
     assert verdict(cluster, "node-has-joined", "metal3") == "ok"  # a worker is no member of etcd
     fault(cluster)
     assert verdict(cluster, "node-has-joined", "metal2") == "not-yet"
+
+
+@pytest.mark.parametrize("not_ready", [set(), {"metal3"}])
+def test_service_that_keeps_talos_booting_is_named(cluster, not_ready):
+    cluster.machine("metal3").waiting_service, cluster.systems["target"].not_ready = "ext-qemu-guest-agent", not_ready
+    result = run(cluster, "node-has-joined", "metal3")
+    assert (result.verdict, result.message.partition("; ")[2]) == ("not-yet", "ext-qemu-guest-agent: Waiting for a file")
+    assert "talos/schematic.yaml" in result.fix
 
 
 def test_nodes_are_ready(cluster: Home) -> None:

@@ -73,19 +73,20 @@ def create_storage(world: Simulation, cluster: str, cluster_facts: Facts) -> Non
     """
     if not cluster_facts.get("storage-class"):
         return
-    make(world, cluster, {"kind": "Namespace", "metadata": {"name": "rook-ceph"}})
+    create_missing(world, cluster, {"kind": "Namespace", "metadata": {"name": "rook-ceph"}})
     for name in ("rook-csi-rbd-node", "rook-csi-rbd-provisioner"):
         data = {"userID": secret_value(world, name.removeprefix("rook-")), "userKey": secret_value(world, name)}
-        make(world, cluster, {"kind": "Secret", "metadata": {"name": name, "namespace": "rook-ceph"}, "type": "kubernetes.io/rook", "data": data})
+        metadata = {"name": name, "namespace": "rook-ceph"}
+        create_missing(world, cluster, {"kind": "Secret", "metadata": metadata, "type": "kubernetes.io/rook", "data": data})
     mons = {"data": "a=192.168.0.2:6789,b=192.168.0.202:6789,c=192.168.0.5:6789", "maxMonId": "2"}
-    make(world, cluster, {"kind": "ConfigMap", "metadata": {"name": "rook-ceph-mon-endpoints", "namespace": "rook-ceph"}, "data": mons})
+    create_missing(world, cluster, {"kind": "ConfigMap", "metadata": {"name": "rook-ceph-mon-endpoints", "namespace": "rook-ceph"}, "data": mons})
     components = (("node-stage", "node"), ("provisioner", "provisioner"))
     secrets = {f"csi.storage.k8s.io/{purpose}-secret-name": f"rook-csi-rbd-{name}" for purpose, name in components}
     image = {"imageFormat": "2", "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"}
     parameters = {"clusterID": "rook-ceph", "pool": POOL, **image, **secrets}
     annotations = {"storageclass.kubernetes.io/is-default-class": "true"}
     storage_class = {"kind": "StorageClass", "metadata": {"name": cluster_facts["storage-class"], "annotations": annotations}, "provisioner": DRIVER}
-    make(world, cluster, {**storage_class, "parameters": parameters, "reclaimPolicy": "Delete", "allowVolumeExpansion": True})
+    create_missing(world, cluster, {**storage_class, "parameters": parameters, "reclaimPolicy": "Delete", "allowVolumeExpansion": True})
 
 
 def create_platform_secrets(world: Simulation, facts: Facts) -> None:

@@ -228,7 +228,10 @@ def _storage(home: Home) -> Iterator[Item]:
     if home.target is None and any(mount.way == REBIND and mount.apps for mount in home.mounts):
         if any(secret["metadata"]["name"].startswith(ROOK_CSI_SECRETS) for secret in home.source.all("Secret")):
             yield Item({"task": "seed-ceph-access"}, "the Secrets with which K3s reaches Ceph")
-        question = "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s?"
+        question = (
+            "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s? "
+            "The next task needs that class as the default, and a default VolumeSnapshotClass for it."
+        )
         yield Item({"task": "ceph-works-on-talos", "ask": question})
         yield Item({"task": "storage-carries-a-write"}, "writes, takes a snapshot, restores it, and removes everything again")
     copies = any(proposal.method == "copy" for proposal in home.proposals.values())

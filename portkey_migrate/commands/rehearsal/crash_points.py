@@ -297,7 +297,7 @@ def kill_at_point(request: RehearsalRequest, kill: str, home: Path, scratch: Pat
     if point is None:
         raise Usage(
             f"there is no crash point {kill}",
-            why=f"this run has {recorded_run.points[0].n} to {recorded_run.points[-1].n}",
+            why=f"this run has {recorded_run.points[0].n} to {recorded_run.points[-1].n}" if recorded_run.points else "this run has none",
             hint=f"migrate rehearse {request.subject} --kill all",
         )
     tally.points = 1

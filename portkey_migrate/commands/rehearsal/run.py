@@ -383,10 +383,7 @@ def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]
         app["waits"] = waits_during_outages(rehearsal.commands, f"app/{app['name']}")
         app["state"] = app_with_state["state"]
     stats = rehearsal.lab.ask("stats")
-    reasons = list(judgement["reasons"]) + [
-        f"`migrate {' '.join(result.argv)}` exited with {result.code}: {result.error.get('what') or result.err[-300:]}"
-        for result in unexpected_failures(rehearsal)
-    ]
+    reasons = [*judgement["reasons"], *dict.fromkeys(map(_failure_text, unexpected_failures(rehearsal)))]
     if subject in moving and not rehearsal.blocked_by:
         reasons.append(f"{subject} has an unfinished transition")
     outcome = "blocked" if rehearsal.blocked_by and not reasons else "not-clean" if reasons else "clean"
@@ -419,6 +416,12 @@ def document_of(judgement: dict[str, Any], stats: dict[str, Any], fingerprint: A
         "wall_seconds": 0.0,
         "api_calls": stats["api_calls"],
     }
+
+
+def _failure_text(result: CommandResult) -> str:
+    """A failed command with the cause that it has named, because its own output is deleted with the lab."""
+    said = [str(result.error[key]).removesuffix(".") for key in ("what", "why") if result.error.get(key)]
+    return f"`migrate {' '.join(result.argv)}` exited with {result.code}: {': '.join(said) or result.err[-300:]}"
 
 
 def unexpected_failures(rehearsal: RunningRehearsal) -> list[CommandResult]:

@@ -9,8 +9,9 @@ import re
 from dataclasses import dataclass, field
 from typing import Literal
 
-from portkey_migrate.lab.initial_objects import create_missing
+from portkey_migrate.lab.initial_objects import create_missing, create_storage
 from portkey_migrate.lab.machines.machine import ISO
+from portkey_migrate.lab.storage.volumes import DRIVER
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_repository import bootstrap
 
@@ -34,12 +35,13 @@ class ScriptedAnswers:
 
 
 # ---- actions ----
-# The person who switches machines on and off, inserts a USB stick, and changes DNS, when `migrate` asks whether that is done.
+# The person who switches machines on and off, inserts a USB stick, connects Flux and Ceph, and changes DNS, when `migrate` asks whether that is done.
 
 _OFF = re.compile(r"Switch (\S+) off")
 _FROM_ISO = re.compile(r"Start (\S+) from the Talos ISO")
 _FROM_DISK = re.compile(r"start it from its K3s disk")
 _FLUX = re.compile(r"Does Flux on Talos have your GitRepository")
+_CEPH = re.compile(r"Can Pods on Talos use volumes of your Ceph cluster")
 _NAMES = re.compile(r"Do all host names lead to the ingress on (Talos|K3s)")
 
 
@@ -57,6 +59,8 @@ def act(world: Simulation, question: str) -> None:
     if _FLUX.search(question) and flux:
         for obj in bootstrap(flux["path"]):
             create_missing(world, "target", obj)
+    if _CEPH.search(question):
+        _connect_ceph(world, with_snapshots="VolumeSnapshotClass" in question)
     names = _NAMES.search(question)
     side = "target" if names is not None and names[1] == "Talos" else "source"
     if names is not None and side in world.environment.ingresses:
@@ -64,3 +68,11 @@ def act(world: Simulation, question: str) -> None:
         for pattern in dns.records:
             dns.point(pattern, next(iter(ingress.addresses(world)), dns.records[pattern]))
         world.environment.users.update(world)
+
+
+def _connect_ceph(world: Simulation, *, with_snapshots: bool) -> None:
+    target = world.environment.facts["clusters"]["target"]
+    create_storage(world, "target", target)
+    if with_snapshots and target.get("storage-class"):
+        metadata = {"name": target["storage-class"], "annotations": {"snapshot.storage.kubernetes.io/is-default-class": "true"}}
+        create_missing(world, "target", {"kind": "VolumeSnapshotClass", "metadata": metadata, "driver": DRIVER, "deletionPolicy": "Delete"})

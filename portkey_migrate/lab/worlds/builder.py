@@ -114,9 +114,10 @@ ROLE = (
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),
 )
 #: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A fence that is a quota needs a
-#: PriorityClass, and a move that an earlier release has begun changes Ingresses.
+#: PriorityClass, and a move that an earlier release has begun changes Ingresses. A plan of `migrate init` copies AppProjects.
 _RULES = (
     *ROLE,
+    Rule(("get",), ("argoproj.io",), ("appprojects",)),
     Rule(("create", "patch"), ("networking.k8s.io",), ("ingresses",)),
     Rule((*_READ, "create", "delete"), ("scheduling.k8s.io",), ("priorityclasses",)),
     Rule(("create",), ("authorization.k8s.io",), ("selfsubjectaccessreviews", "selfsubjectrulesreviews")),

@@ -25,16 +25,18 @@ from portkey_migrate.core.errors import (
     Unreachable,
     UnsafeFile,
 )
+from portkey_migrate.core.syncing import sync_folder
 from portkey_migrate.journal import formats, state_files
 
 NAME: Final = "journal.db"
 APPLICATION_ID: Final = 0x504B4D31  # "PKM1" in the file's header: `file journal.db` shows it
+FULL_SYNC: Final = "PRAGMA fullfsync = ON"  # other systems than macOS ignore it (facts/libraries#syncs-on-macos)
 
 #: Filesystems that several machines can mount. flock and the shared memory of WAL work on one machine only, so two operators could both hold
 #: the lock. 9p and virtiofs are not in the list, because they share a disk only between a host and its guest.
 NETWORK: Final = frozenset((
     "nfs", "nfs4", "cifs", "smb3", "smbfs", "ncpfs", "afs", "ceph", "lustre", "beegfs", "gpfs", "gfs2", "ocfs2", "glusterfs", "davfs",
-    "fuse.glusterfs", "fuse.sshfs", "fuse.s3fs", "fuse.rclone", "fuse.ceph", "fuse.juicefs", "fuse.davfs2",
+    "fuse.glusterfs", "fuse.sshfs", "fuse.s3fs", "fuse.rclone", "fuse.ceph", "fuse.juicefs", "fuse.davfs2", "afpfs", "webdav",
 ))  # fmt: skip
 
 
@@ -49,27 +51,20 @@ def uri(path: Path, options: str) -> str:
     return f"file:{quote(str(path.absolute()))}?{options}"
 
 
-def filesystem(path: Path, mountinfo: str) -> str:
-    """The filesystem type of a path, from the text of /proc/self/mountinfo. "" if it is unknown."""
-    best, found = "", ""
-    for line in mountinfo.splitlines():
-        front, _, back = line.partition(" - ")
-        if len(front.split()) < 5 or not back:  # noqa: PLR2004 - proc(5): the mount point is the fifth field
-            continue
-        point = front.split()[4].replace("\\040", " ")
-        inside = point == "/" or path == Path(point) or Path(point) in path.parents
-        if inside and len(point) >= len(best):  # of two mounts at the same point, the later one is visible
-            best, found = point, back.split()[0]
-    return found
+def filesystem(path: Path) -> str:
+    """The filesystem type of a path. "" if it is unknown."""
+    import psutil  # imported here, because screens use this module
+
+    try:
+        # Of two mounts at the same point, the later one is visible.
+        types = {Path(mount.mountpoint): mount.fstype for mount in psutil.disk_partitions(all=True)}
+    except OSError:  # a chroot can lack the table of mounts
+        return ""
+    return next((types[folder] for folder in (path, *path.parents) if folder in types), "")
 
 
-def refuse_network(state: Path, mountinfo: str | None = None) -> None:
-    if mountinfo is None:
-        try:
-            mountinfo = Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="replace")
-        except OSError:
-            return  # not Linux: the filesystem is unknown
-    kind = filesystem(Path(os.path.realpath(state)), mountinfo)
+def refuse_network(state: Path) -> None:
+    kind = filesystem(Path(os.path.realpath(state)))
     if kind in NETWORK:
         raise Unreachable(
             f"{state} is on a network filesystem ({kind})",
@@ -199,6 +194,7 @@ def create(path: Path, meta: Mapping[str, str], start_seal: Callable[[sqlite3.Co
     os.close(os.open(new, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600))
     with closing(sqlite3.connect(new, isolation_level=None)) as db:
         db.execute("PRAGMA synchronous = EXTRA")
+        db.execute(FULL_SYNC)
         db.execute(f"PRAGMA application_id = {APPLICATION_ID}")
         db.execute("BEGIN IMMEDIATE")
         for statement in schema():
@@ -210,7 +206,7 @@ def create(path: Path, meta: Mapping[str, str], start_seal: Callable[[sqlite3.Co
         db.execute("COMMIT")
         db.execute("PRAGMA journal_mode = WAL")  # so there is never a rollback journal beside it
     new.rename(path)
-    state_files.sync_folder(path.parent)
+    sync_folder(path.parent)
 
 
 def connect(path: Path) -> sqlite3.Connection:
@@ -221,6 +217,7 @@ def connect(path: Path) -> sqlite3.Connection:
         on_error.callback(db.close)
         mode = db.execute("PRAGMA journal_mode = WAL").fetchone()[0]
         db.execute("PRAGMA synchronous = FULL")
+        db.execute(FULL_SYNC)
         synchronous = db.execute("PRAGMA synchronous").fetchone()[0]
         db.execute("PRAGMA foreign_keys = ON")
         db.execute("PRAGMA temp_store = MEMORY")  # no temporary files outside state/, which only its owner can read

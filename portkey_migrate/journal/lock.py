@@ -3,8 +3,8 @@
 The kernel releases the lock when its holder dies, so there is no lease that could expire during a pause. A holder that hangs has to be killed. The
 database file is not used for the lock, because closing a descriptor of it would release the locks of SQLite.
 
-The holder also has an open-file-description lock on the same file. Readers query it with F_OFD_GETLK to see whether the lock is held. They cannot
-try a shared flock instead, because that could make a writer fail. Systems other than Linux do not have these locks; there `is_held` returns None.
+A reader sees whether the lock is held by taking it shared for a moment, and a writer waits for such a reader
+(docs/decisions/0113-the-same-code-on-linux-and-macos.md).
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-import struct
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -24,8 +24,7 @@ from portkey_migrate.core.errors import Locked
 from portkey_migrate.journal import state_files
 
 NAME: Final = "lock"
-_HAS_OFD_LOCKS: Final = hasattr(fcntl, "F_OFD_SETLK")
-_FLOCK: Final = "hhqqi4x"  # struct flock on 64-bit Linux: type, whence, start, len, pid
+_WAIT_FOR_READERS: Final = 5.0  # seconds; a reader needs microseconds, unless a busy computer interrupts it
 _TRIES: Final = 200
 
 
@@ -71,40 +70,38 @@ def locked_error(state: Path, row: Holder | None) -> Locked:
 
 @contextmanager
 def held(state: Path, holder: Holder, in_journal: Callable[[], Holder | None] = lambda: None) -> Iterator[None]:
-    """Holds the lock, or raises `Locked` without waiting. `in_journal`: reads the other holder for that error."""
-    while True:
-        with state_files.locked(state / NAME) as fd:
-            if fd is None:
-                raise locked_error(state, in_journal())
-            if not _is_same_file(fd, state / NAME):
-                continue  # the file was removed meanwhile, so another process would lock a new one
-            os.fchmod(fd, 0o600)
-            content = json.dumps({"who": holder.who, "host": holder.host, "pid": holder.pid, "since": holder.since.isoformat()}).encode()
-            os.ftruncate(fd, 0)
-            os.pwrite(fd, content, 0)
-            if _HAS_OFD_LOCKS:
-                fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack(_FLOCK, fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0))
-            yield
-            return
+    """Holds the lock, or raises `Locked` without waiting for its holder. `in_journal`: reads the other holder for that error."""
+    import filelock  # imported here, because screens use this module
 
-
-def _is_same_file(fd: int, path: Path) -> bool:
+    if is_held(state):  # this also refuses a link or a device in place of the file
+        raise locked_error(state, in_journal())
+    # Without a fallback, because a lock that is only a file would outlive a killed command.
+    lock = filelock.FileLock(state / NAME, mode=0o600, thread_local=False, fallback_to_soft=False, on_acquired=partial(_write_holder, holder))
     try:
-        return os.path.samestat(os.fstat(fd), path.stat())
-    except FileNotFoundError:
-        return False
+        acquired = lock.acquire(timeout=_WAIT_FOR_READERS)
+    except filelock.Timeout:
+        raise locked_error(state, in_journal()) from None
+    with acquired:
+        yield
 
 
-def is_held(state: Path) -> bool | None:
-    """Whether the lock is held. None: this system cannot tell."""
-    if not _HAS_OFD_LOCKS:
-        return None
+def _write_holder(holder: Holder, fd: int) -> None:
+    content = json.dumps({"who": holder.who, "host": holder.host, "pid": holder.pid, "since": holder.since.isoformat()}).encode()
+    os.fchmod(fd, 0o600)
+    os.ftruncate(fd, 0)
+    os.pwrite(fd, content, 0)
+
+
+def is_held(state: Path) -> bool:
+    """Whether a command holds the lock. Readers do not mistake each other for one, and create no file."""
     try:
         fd = state_files.opened(state / NAME, os.O_RDONLY)
     except OSError:
         return False
     try:
-        reply = fcntl.fcntl(fd, fcntl.F_OFD_GETLK, struct.pack(_FLOCK, fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0))
-        return bool(struct.unpack(_FLOCK, reply)[0] != fcntl.F_UNLCK)
+        fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
     finally:
         os.close(fd)
+    return False

@@ -50,7 +50,7 @@ class Snapshot:
     lineage: str
     plan: Mapping[str, Any]  # see `seeding.summary`
     operator: Holder | None  # who holds the lock, or held it last
-    held: bool | None  # whether the lock is held now; None: this system cannot tell
+    held: bool  # whether the lock is held now
     subjects: Sequence[Subject]  # the first page: parked, then unfinished, then the others in the plan's order
     totals: Mapping[str, Mapping[str, int]]  # by kind and state: the number of subjects
     serving: Mapping[str, Mapping[str, int]]  # by `Subject.serves` and state: the number of apps

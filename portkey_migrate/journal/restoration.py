@@ -10,6 +10,7 @@ from typing import Final
 
 from portkey_migrate.core.errors import JournalUnusable, NewerSchema, UnsafeFile
 from portkey_migrate.core.ports import Clock, Ids
+from portkey_migrate.core.syncing import sync_folder
 from portkey_migrate.journal import file, hmac_keys, lock, state_files, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -40,7 +41,7 @@ def install(state: Path, files: Mapping[str, bytes], newest_id: int, clock: Cloc
                 state_files.make_folder((state / name).parent)
                 state_files.replace(state / name, content)
         new.rename(path)
-        state_files.sync_folder(state)
+        sync_folder(state)
     return replaced
 
 

@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from portkey_migrate.core.errors import UnsafeFile
+from portkey_migrate.core.syncing import sync_file, sync_folder
 
 #: How the names of the files in state/ begin.
 _OWN_FILES = (
@@ -95,18 +96,9 @@ def replace(path: Path, data: bytes) -> None:
     with os.fdopen(os.open(new, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o600), "wb") as file:
         file.write(data)
         file.flush()
-        os.fsync(file.fileno())
+        sync_file(file.fileno())
     new.replace(path)
     sync_folder(path.parent)
-
-
-def sync_folder(folder: Path) -> None:
-    """Syncs the folder, so that new and removed names survive a power failure."""
-    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(fd)
-    finally:
-        os.close(fd)
 
 
 def make_folder(folder: Path) -> None:

@@ -6,6 +6,7 @@ import sqlite3
 import stat
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -164,21 +165,27 @@ def test_full_disk_ends_all_writes_and_keeps_committed_rows(journal: Journal, be
     ("path", "kind"),
     [("/home/anna/state", "ext4"), ("/mnt/nas/state", "nfs4"), ("/mnt/nas2/state", "ext4"), ("/mnt/nas/local disk/state", "xfs")],
 )
-def test_filesystem_is_that_of_the_nearest_mount(path: str, kind: str) -> None:
-    """A folder whose name only begins like a mount point is not inside it. Spaces in mount points are written as octal numbers."""
-    mounts = (
-        "21 1 259:2 / / rw,relatime shared:1 - ext4 /dev/nvme0n1p2 rw\n"
-        "40 21 0:50 / /mnt/nas rw shared:9 - nfs4 nas:/export rw\n"
-        "41 40 8:1 / /mnt/nas/local\\040disk rw - xfs /dev/sda1 rw\n"
-        "broken line\n"
-    )
-    assert kind == file.filesystem(Path(path), mounts)
+def test_filesystem_is_that_of_the_nearest_mount(monkeypatch, path, kind):
+    """A folder whose name only begins like a mount point is not inside it."""
+    mount(monkeypatch, ("/", "ext4"), ("/mnt/nas", "autofs"), ("/mnt/nas", "nfs4"), ("/mnt/nas/local disk", "xfs"))
+    assert kind == file.filesystem(Path(path))
 
 
-def test_network_filesystem_is_refused(state: Path) -> None:
+def mount(monkeypatch, *mounts):
+    monkeypatch.setattr("psutil.disk_partitions", lambda **_: [SimpleNamespace(mountpoint=point, fstype=kind) for point, kind in mounts])
+
+
+def test_filesystem_without_a_disk_is_found():
+    """A network filesystem has none either."""
+    assert file.filesystem(Path("/proc/self")) == "proc"
+
+
+@pytest.mark.parametrize("kind", ["cifs", "smbfs", "afpfs"])
+def test_network_filesystem_is_refused(monkeypatch, open_journal, kind):
     """A lock there does not exclude other machines."""
+    mount(monkeypatch, ("/", kind))
     with pytest.raises(Unreachable, match="network filesystem"):
-        file.refuse_network(state, "21 1 0:5 / / rw - cifs //nas/share rw\n")
+        open_journal()
 
 
 def test_only_the_owner_has_access_to_the_files(journal: Journal, begin: Begin, state: Path) -> None:

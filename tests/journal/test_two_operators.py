@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import signal
 import sqlite3
 import threading
@@ -66,22 +67,22 @@ def test_lock_is_free_after_its_holder_was_killed(state: Path, open_journal: Ope
     assert open_journal().lineage != "7c1e"
 
 
-def test_checking_the_lock_does_not_block_writers(state: Path, open_journal: Open) -> None:
+def test_writer_waits_for_a_reader_that_is_looking_at_the_lock(state, open_journal, monkeypatch):
     open_journal().close()
-    stop = threading.Event()
+    with (state / lock.NAME).open() as reader:
+        fcntl.flock(reader, fcntl.LOCK_SH)
+        assert not lock.is_held(state)
+        monkeypatch.setattr("time.sleep", lambda _: reader.close())
+        with open_journal():
+            assert (reader.closed, lock.is_held(state)) == (True, True)
 
-    def check_lock() -> None:
-        while not stop.is_set():
-            lock.is_held(state)
 
-    reader = threading.Thread(target=check_lock)
-    reader.start()
-    try:
-        for _ in range(20):
-            open_journal().close()
-    finally:
-        stop.set()
-        reader.join()
+def test_writer_that_loses_the_race_for_the_lock_names_the_winner(journal, open_journal, monkeypatch):
+    monkeypatch.setattr(lock, "is_held", lambda _: False)
+    monkeypatch.setattr(lock, "_WAIT_FOR_READERS", 0)
+    with pytest.raises(Locked) as raised:
+        open_journal(ids=FixedIds("bob", 7))
+    assert raised.value.data["who"] == "anna"
 
 
 @pytest.mark.world("subprocess")

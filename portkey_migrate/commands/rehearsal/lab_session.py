@@ -76,7 +76,9 @@ def _spawn(argv: list[str], log: Path) -> int:
 def _wait_until_ready(path: str, log: Path) -> None:
     deadline = time.monotonic() + _START_TIMEOUT
     while not lab_sockets.is_running(path):
-        if os.waitid(os.P_PID, _started[path], os.WEXITED | os.WNOHANG | os.WNOWAIT) or time.monotonic() > deadline:
+        if os.waitpid(_started[path], os.WNOHANG)[0]:
+            del _started[path]  # it has ended, so another process can get its number
+        if path not in _started or time.monotonic() > deadline:
             raise Unreachable("the lab did not start", trace=log.read_text()[-1000:], hint="migrate lab up")
         select.select([], [], [], 0.02)
 

@@ -28,7 +28,7 @@ _OPERATOR = "operator"  # a folder with the operator's files in the lab: credent
 
 def make(state: Path) -> str:
     """Creates the folder and records it. Returns the path of the socket for `migrate`, which the lab creates."""
-    # Not in the journal's folder: the path of a Unix socket has at most 107 bytes.
+    # Not in the journal's folder: the path of a Unix socket has at most 107 bytes, and 103 on macOS.
     path = str(Path(tempfile.mkdtemp(prefix=_PREFIX)) / _TOOL)
     own = _own_record(Path(path).parent)
     state_files.make_folder(own.parent)

@@ -15,6 +15,7 @@ import signal
 import socket
 import sys
 import tempfile
+import time
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -30,6 +31,7 @@ from portkey_migrate.lab.world import Simulation
 from portkey_migrate.moves import kinds, registry
 
 _CHUNK = 1 << 18
+_POLL_INTERVAL = 0.002  # seconds; Linux and macOS have no common call that waits for a process with a time limit
 _OBJECTS_PER_COLLECTION = 50_000  # most objects of a lab stay, and a command is short
 #: Each command of a rehearsal is a fork. What it would import itself costs a tenth of its time.
 _MODULES = (
@@ -48,7 +50,9 @@ _MODULES = (
     "portkey_migrate.systems.kube.certificates",
     "portkey_migrate.systems.proxmox",
     "portkey_migrate.systems.local.real",
+    "filelock",
     "proxmoxer",
+    "psutil",
     "structlog",
     "transitions",
 )
@@ -140,7 +144,7 @@ def lab(make: Callable[[], Simulation], folder: Path, state: Path) -> Iterator[L
     folder.mkdir(parents=True, exist_ok=True)
     log = folder / "lab.log"
     own_socket, lab_socket = socket.socketpair()
-    with tempfile.TemporaryDirectory(prefix="pm-") as socket_folder:  # the path of a Unix socket has at most 107 bytes; a state folder can be longer
+    with tempfile.TemporaryDirectory(prefix="pm-") as socket_folder:  # the path of a Unix socket has about 100 bytes; a state folder can be longer
         path = f"{socket_folder}/lab.sock"
 
         def work() -> int:
@@ -216,12 +220,10 @@ class RunningCommand:
 
     def result_within(self, seconds: float) -> CommandResult | None:
         """None if it has not ended by then."""
-        descriptor = os.pidfd_open(self.pid)
-        try:
-            select.select([descriptor], [], [], seconds)
-        finally:
-            os.close(descriptor)
-        return self.result_if_ended
+        deadline = time.monotonic() + seconds
+        while (result := self.result_if_ended) is None and time.monotonic() < deadline:
+            select.select([], [], [], _POLL_INTERVAL)
+        return result
 
     def _result(self, status: int) -> CommandResult:
         return CommandResult(self.argv, os.waitstatus_to_exitcode(status), self.out.read_text(), self.err.read_text())

@@ -308,11 +308,8 @@ def _is_repeatable(words: Sequence[str]) -> bool:
 
 def _users_of(path: Path) -> list[str]:
     """The ids of the processes that have the file open, except this one."""
-    found = []
-    for link in Path("/proc").glob("[0-9]*/fd/*"):
-        try:
-            if link.readlink() == path.resolve() and link.parts[2] != str(os.getpid()):
-                found.append(link.parts[2])
-        except OSError:  # the process has ended, or belongs to another user
-            continue
-    return sorted(set(found))
+    import psutil  # imported here, because only one error needs it
+
+    name = str(path.resolve())
+    others = (process for process in psutil.process_iter(["open_files"], ad_value=()) if process.pid != os.getpid())
+    return [str(process.pid) for process in others if any(file.path == name for file in process.info["open_files"])]

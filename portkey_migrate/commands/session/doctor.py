@@ -269,9 +269,10 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     try:
         ahead = (now - parsedate_to_datetime(date)).total_seconds()
     except (ValueError, TypeError):
-        return unknown("the server did not say its time", "timedatectl status")
+        return unknown("the server did not say its time", "date -u")
     if abs(ahead) > _CLOCK_LIMIT:
-        return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", "sudo timedatectl set-ntp true")
+        set_the_time = "sudo systemsetup -setusingnetworktime on" if os.uname().sysname == "Darwin" else "sudo timedatectl set-ntp true"
+        return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", set_the_time)
     return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
 
 

@@ -132,7 +132,7 @@ def commands_by_hand(
     read, write = shlex.join([*sender, "exec", pod, "--"]), shlex.join([*receiver, "exec", "-i", pod, "--"])
     yield ["sh", "-c", f"{read} tar -C /volume -cf - . > {shlex.quote(archive)}"]
     yield [*sender, "exec", pod, "--", "sh", "-c", "tar -C /volume -cf - . | sha256sum"]
-    yield ["sha256sum", archive]  # continue only if both are equal
+    yield ["openssl", "dgst", "-sha256", "-r", archive]  # continue only if both are equal; not every Mac has sha256sum
     yield ["sh", "-c", f"{write} sh -c 'cat > /tmp/archive && sha256sum /tmp/archive' < {shlex.quote(archive)}"]  # and this one too
     yield [*receiver, "exec", pod, "--", "sh", "-c", f"{keep} && tar -C /volume -xpf /tmp/archive && sync"]
     for kubectl in (sender, receiver):

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.syncing import sync_file
 from portkey_migrate.core.text import count, shell_line
 from portkey_migrate.data.copy.volume_copy import disk, saved_blocks
 from portkey_migrate.data.copy.volume_copy.blocks import BLOCK
@@ -101,4 +102,4 @@ def _write(path: Path, current: BinaryIO, kept: BinaryIO, earlier: EarlierFile) 
             if not _ZEROS.startswith(data):
                 disk.write(new, data, offset)
         os.ftruncate(new, earlier.size)
-        os.fsync(new)
+        sync_file(new)

@@ -20,6 +20,7 @@ from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_
 from portkey_migrate.core.errors import Blocked, Conflict, SendRefused, Unreachable
 from portkey_migrate.core.model import App, Change, Database, Observation, Ref, value_at
 from portkey_migrate.core.ports import RunAttended, System
+from portkey_migrate.core.syncing import sync_file
 from portkey_migrate.core.text import visible
 from portkey_migrate.data.databases.database_scripts import END_MARKS, Action, command
 from portkey_migrate.systems.local.credential_files import require_private
@@ -90,7 +91,7 @@ class Databases(System):
                 result = self._run(self._script(where, "dump"), _DUMP_TIMEOUT, stdout=file)
                 if result.code or not any(line.startswith(END_MARKS[where["engine"]]) for line in _last_lines(file)):
                     raise SendRefused(0, "Dump", f"{dump.name}: {_problem(result.stderr) if result.code else 'the dump has no end mark'}")
-                os.fsync(file.fileno())
+                sync_file(file.fileno())
             unfinished.rename(dump)
         finally:
             unfinished.unlink(missing_ok=True)

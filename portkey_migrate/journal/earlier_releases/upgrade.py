@@ -11,7 +11,9 @@ from contextlib import closing
 from pathlib import Path
 
 from portkey_migrate import __version__
-from portkey_migrate.journal import formats, state_files
+from portkey_migrate.core.syncing import sync_folder
+from portkey_migrate.journal import formats
+from portkey_migrate.journal.file import FULL_SYNC
 from portkey_migrate.journal.seal import Seal
 
 
@@ -49,6 +51,7 @@ def _write_copy(db: sqlite3.Connection, copy: Path) -> None:
     with closing(sqlite3.connect(new, isolation_level=None)) as target:
         target.execute("PRAGMA journal_mode = OFF")
         target.execute("PRAGMA synchronous = FULL")
+        target.execute(FULL_SYNC)
         db.backup(target)
     new.replace(copy)
-    state_files.sync_folder(copy.parent)
+    sync_folder(copy.parent)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache, partial
+from functools import cache
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import has_prefix
@@ -24,7 +24,6 @@ from portkey_migrate.traffic.earlier_releases.names import PROXY
 # All its data must have a copy elsewhere, unless the plan leaves it behind.
 
 _SHOWN = 8
-_RESOLVER_TIMEOUT = 20.0
 _SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-disk"
 
 
@@ -116,14 +115,9 @@ class _Clusters:
 
 def _data_on(context: Context, machines: Collection[str]) -> list[Data]:
     shared_address = context.plan.source.facts.get("vip", "")
-    finder = MachineData(_Clusters(context), cache(partial(_resolve, context)), shared_address)
+    finder = MachineData(_Clusters(context), cache(lambda host: context.resolve(host) or None), shared_address)
     found = [*finder.on_machines(), *(finder.used_by_talos() if context.has_target else ())]
     return [data for data in found if not data.machines.isdisjoint(machines)]
-
-
-def _resolve(context: Context, host: str) -> Collection[str] | None:
-    ran = context.run(["getent", "ahosts", "--", host], _RESOLVER_TIMEOUT)
-    return None if ran.code else {line.split()[0] for line in ran.stdout.splitlines() if line.strip()}
 
 
 def _judge(context: Context, found: Sequence[Data], machines: Collection[str], apps: dict[str, Inventory | None]) -> CheckResult:

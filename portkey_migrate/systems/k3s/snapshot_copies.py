@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from portkey_migrate.core.errors import Blocked, SendRefused
+from portkey_migrate.core.syncing import sync_file
 from portkey_migrate.systems.local.credential_files import require_private
 
 _NAME = re.compile(r"(?P<key>pm-[0-9a-f]{4}-[0-9]+)-(?P<node>[a-z0-9.-]+)-(?P<created>[0-9]+)(?:\.zip)?")
@@ -79,7 +80,7 @@ def _write_private(path: Path, blocks: Iterable[bytes]) -> int:
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as handle:
         handle.writelines(blocks)
         handle.flush()
-        os.fsync(handle.fileno())
+        sync_file(handle.fileno())
         return handle.tell()
 
 

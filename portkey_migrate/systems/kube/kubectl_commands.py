@@ -68,7 +68,8 @@ def _only_if_empty(ref: Ref, kubectl: Sequence[str]) -> list[str]:
     """Ends the command if the namespace contains an object, or if a kind cannot be listed."""
     kinds = shell_line([*kubectl, "api-resources", "--namespaced", "--verbs=create,list", "-o", "name"])
     look = shell_line([*kubectl, "-n", ref.name, "get", "--ignore-not-found", "-o", "name"])
-    each = f'case $kind in {"|".join(sorted(DEPENDENT_KINDS))}) ;; *) {look} "$kind" || echo "$kind cannot be listed" ;; esac'
+    # Inside of $(…), an old shell such as the `sh` of macOS needs both parentheses of a pattern.
+    each = f'case $kind in ({"|".join(sorted(DEPENDENT_KINDS))}) ;; (*) {look} "$kind" || echo "$kind cannot be listed" ;; esac'
     each = f"for kind in $kinds; do {each}; done | grep -vxE {shell_line([_ALWAYS_THERE])}"
     return [f"kinds=$({kinds}) || exit", f"left=$({each})", f'[ -z "$left" ] || {{ echo {shell_line([f"{ref} is not empty:"])} $left; exit; }}']
 

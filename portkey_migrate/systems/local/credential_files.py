@@ -38,9 +38,10 @@ def require_private(path: Path) -> None:
     )
 
 
-def copy_command(path: Path) -> str:
+def copy_command(path: Path, *, as_root: bool = False) -> str:
     """Gives this user a private copy. It is outside the folder of the plan, which may be in Git."""
-    return f"install -D -m 600 -o {os.geteuid()} {shell_word(path)} ~/.kube/{shell_word(path.name)}"
+    install = "sudo install" if as_root else "install"
+    return f"mkdir -p ~/.kube && {install} -m 600 -o {os.geteuid()} {shell_word(path)} ~/.kube/{shell_word(path.name)}"
 
 
 # ---- kubeconfigs ----
@@ -69,7 +70,7 @@ def kubeconfig_content(file: Path) -> Mapping[str, Any]:
     except (FileNotFoundError, NotADirectoryError):
         return {}
     except PermissionError:
-        raise NoKubeconfig(f"{file} cannot be read", why="make your own copy, and name that one", hint=f"sudo {copy_command(file)}") from None
+        raise NoKubeconfig(f"{file} cannot be read", why="make your own copy, and name that one", hint=copy_command(file, as_root=True)) from None
     except OSError as error:
         raise NoKubeconfig(f"{file} cannot be read", why=error.strerror or "", hint=_SEE) from None
     except (yaml.YAMLError, ValueError) as error:

@@ -49,12 +49,16 @@ def run_attended_process(argv: Sequence[str], timeout: float, attended: Attended
         interrupted = _attend(process, time.monotonic() + timeout, attended)
     finally:
         # A process that it left in the background would keep the lock. While there is one, no other group can get this id.
-        with suppress(ProcessLookupError, PermissionError):  # macOS refuses a signal to a group that has ended
-            os.killpg(process.pid, signal.SIGKILL)
+        _signal_group(process, signal.SIGKILL)
         status = process.wait()
         assert process.stdout is not None  # noqa: S101 (a pipe, see above)
         process.stdout.close()
     return CommandResult(interrupted or status, "", "")
+
+
+def _signal_group(process: subprocess.Popen[Any], number: signal.Signals) -> None:
+    with suppress(ProcessLookupError, PermissionError):  # macOS refuses a signal to a group that has ended
+        os.killpg(process.pid, number)
 
 
 def _write_input(pipe: IO[bytes], text: str) -> None:
@@ -83,9 +87,9 @@ def _attend(process: subprocess.Popen[bytes], ends: float, attended: Attended) -
             now = time.monotonic()
             if not reason and not ended and (attended.stopping() or now >= ends):
                 reason, killed_at = (INTERRUPTED if attended.stopping() else TIMED_OUT), now + GRACE
-                os.killpg(process.pid, signal.SIGINT)
+                _signal_group(process, signal.SIGINT)
             elif reason and not ended and now >= killed_at:
-                os.killpg(process.pid, signal.SIGKILL)
+                _signal_group(process, signal.SIGKILL)
 
 
 def _pass_on(output: bytes, attended: Attended) -> bytes:
@@ -178,18 +182,13 @@ class RealRun:
         try:
             out, err = process.communicate(stdin if isinstance(stdin, str) else None, timeout)
         except subprocess.TimeoutExpired:
-            _kill(process)
+            _signal_group(process, signal.SIGKILL)
             out, err = process.communicate()
             return CommandResult(TIMED_OUT, out or "", f"{err}timed out after {timeout:.0f} s")
         except BaseException:
-            _kill(process)
+            _signal_group(process, signal.SIGKILL)
             raise
         return CommandResult(process.returncode, out or "", err)
-
-
-def _kill(process: subprocess.Popen[str]) -> None:
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
 
 
 class RealIds:

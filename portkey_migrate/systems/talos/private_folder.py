@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 from typing import TypedDict
 
+from portkey_migrate.core.syncing import sync_file, sync_folder
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.local.credential_files import require_private
 
@@ -46,25 +47,17 @@ class PrivateFolder:
         with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
             file.write(text)
             file.flush()
-            os.fsync(file.fileno())
+            sync_file(file.fileno())
         try:
             os.link(new, self.file(name))  # unlike a rename, this does not replace a file
         finally:
             new.unlink()
-        _sync(self.path)
+        sync_folder(self.path)
         return self.digest(name)
 
     def delete(self, name: str) -> None:
         self.file(name).unlink(missing_ok=True)
-        _sync(self.path)
-
-
-def _sync(folder: Path) -> None:
-    handle = os.open(folder, os.O_RDONLY)
-    try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)
+        sync_folder(self.path)
 
 
 def private_copy_command(file: str, copy: str) -> str:

@@ -10,7 +10,6 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Volume
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.plan.entries import LeaveBehindEntry
-from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.moves.registry import check_by_id
 from tests.machines.k3s.three_servers import NODE, SERVERS, Home, pod, server
 from tests.support.speedtest import INVENTORY, make_object
@@ -76,7 +75,7 @@ def context_of(objects, *, leave_behind=None, all_at_once=False, app_leaves=()):
         source=SimpleNamespace(facts={"vip": "192.168.0.100"}),
         leave_behind=leave_behind or {},
     )
-    context.runner = lambda argv, _: CommandResult(0, f"{NAMES[argv[-1]]} STREAM\n", "") if argv[-1] in NAMES else CommandResult(2, "", "")
+    context.resolve = lambda name: [NAMES[name]] if name in NAMES else []
     return context
 
 

@@ -90,7 +90,7 @@ def test_file_of_root_cannot_be_read(tmp_path, monkeypatch):
     monkeypatch.setattr("pathlib.Path.read_bytes", refuse)
     with pytest.raises(NoKubeconfig, match="cannot be read") as refusal:
         credential_files.kubeconfig_content(tmp_path / "k3s.yaml")
-    assert refusal.value.hint == f"sudo install -D -m 600 -o {os.geteuid()} {tmp_path}/k3s.yaml ~/.kube/k3s.yaml"
+    assert refusal.value.hint == f"mkdir -p ~/.kube && sudo install -m 600 -o {os.geteuid()} {tmp_path}/k3s.yaml ~/.kube/k3s.yaml"
 
 
 def test_only_a_file_with_a_secret_has_to_be_private(server, tmp_path):

@@ -173,4 +173,4 @@ def test_file_of_root_can_be_shared_with_a_group(monkeypatch: pytest.MonkeyPatch
         return
     with pytest.raises(Usage) as caught:
         credential_files.require_private(Path("/etc/k3s.yaml"))
-    assert caught.value.hint == "install -D -m 600 -o 1000 /etc/k3s.yaml ~/.kube/k3s.yaml"
+    assert caught.value.hint == "mkdir -p ~/.kube && install -m 600 -o 1000 /etc/k3s.yaml ~/.kube/k3s.yaml"

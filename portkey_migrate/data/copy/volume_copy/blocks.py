@@ -23,7 +23,8 @@ HASH = 32  # bytes
 ZEROS = sha256(bytes(BLOCK)).digest()
 #: The offset, the data (None for a hole), and the checksums of its blocks.
 Piece = tuple[int, bytes | None, bytes]
-_THREADS = min(max(len(os.sched_getaffinity(0)) // 2, 1), 4)  # the other cores are for the app and for TLS
+_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else 1  # `migrate unpatch` imports this module on macOS too
+_THREADS = min(max(_CORES // 2, 1), 4)  # the other cores are for the app and for TLS
 _READERS = ThreadPoolExecutor(_THREADS)
 
 

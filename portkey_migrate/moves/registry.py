@@ -35,7 +35,7 @@ from portkey_migrate.data.volumes import ceph, claims, definitions, node_folders
 from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.machines import drain, nodes
 from portkey_migrate.machines.k3s import disks as k3s_disks
-from portkey_migrate.machines.k3s import etcd, hosts, local_data, reboots, virtual_address
+from portkey_migrate.machines.k3s import etcd, hosts, local_data, reboots, served_hosts, virtual_address
 from portkey_migrate.machines.proxmox import checks as proxmox_checks
 from portkey_migrate.machines.proxmox import devices, restore, snapshots
 from portkey_migrate.machines.proxmox import steps as proxmox_steps
@@ -74,7 +74,8 @@ MODULES = (
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     definitions, retention, storage_test, writers, disks_steps,
     # machines
-    drain, k3s_disks, etcd, hosts, local_data, reboots, virtual_address, nodes, proxmox_checks, devices, restore, snapshots, proxmox_steps,
+    drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,
+    proxmox_checks, devices, restore, snapshots, proxmox_steps,
     talos_checks, talos_disks, talos_installation, talos_steps,
     # moves
     leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks,

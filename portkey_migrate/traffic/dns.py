@@ -18,7 +18,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Check, Question, Recipe
-from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Side, Task, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
@@ -155,7 +155,7 @@ def no_name_ends_with_k3s(context: Context) -> CheckResult:
         return block(
             f"these names lead to an address that ends with K3s: {listed([name.text for name in wrong], _SHOWN)}", _fix(wrong, "target"), **values
         )
-    statement = _to_confirm(names, inventories)
+    statement = " ".join(filter(None, (_to_confirm(names, inventories), _ending_ports(context, "Talos"))))
     return ok(_summary(names, "target"), **values, **({FOR_THE_QUESTION: statement} if statement else {}))
 
 
@@ -171,7 +171,24 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
     if wrong:
         fix = f"change these records in DNS from {address} to an address that stays with K3s, and run the command again"
         return block(f"these names lead to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
-    return ok("no name of an app leads to this machine", **values)
+    statement = _ending_ports(context, "a machine that stays in K3s")
+    return ok("no name of an app leads to this machine", **values, **({FOR_THE_QUESTION: statement} if statement else {}))
+
+
+def _ending_ports(context: Context, instead: str) -> str:
+    """The ports that Services offer at the machine's own addresses. No look-up of a name shows that a router forwards to them."""
+    machine = context.machine
+    if machine is None or "source" not in context.sides:
+        return ""
+    node = context.get(Ref("source", "Node", "", machine.name)).object
+    addresses = {machine.address, *(entry["address"] for entry in value_at(node, "status.addresses") or ())}
+    offers = []
+    for service in context.list("source", "Service"):
+        if addresses.intersection([*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]):
+            ports = ", ".join(f"{port['port']}/{port.get('protocol', 'TCP')}" for port in value_at(service, "spec.ports") or ())
+            offers.append(f"{ports} of {service['metadata']['namespace']}/{service['metadata']['name']}")
+    advice = f"If your router's port forwarding or another device uses one, point it to {instead} first."
+    return f"K3s stops serving these ports at {machine.address}: {'; '.join(offers)}. {advice}" if offers else ""
 
 
 @check(blocks=False, real_case=_REAL_CASE, when="moving", sources=_SOURCES)

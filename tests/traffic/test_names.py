@@ -9,7 +9,7 @@ import pytest
 
 from portkey_migrate.core.model import Cluster, Node, NodeInventory, Task
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
-from tests.support.speedtest import HOST, node
+from tests.support.speedtest import HOST, make_object, node
 from tests.traffic.home_on_loopback import ADDRESSES, Home
 
 K3S, TALOS = ADDRESSES["source"], ADDRESSES["target"]
@@ -91,6 +91,20 @@ def test_machine_is_not_converted_while_a_name_leads_to_it(home, address, verdic
     machine = NodeInventory("attic", NODE_OF_K3S, server=True, other_servers=("192.0.2.11",))
     assert check(home, "no-name-ends-with-k3s", machine=machine).verdict == verdict
     assert check(home, "no-name-ends-with-k3s", machine=replace(machine, other_servers=())).verdict == "block"
+
+
+@pytest.mark.parametrize(("others", "instead"), [(("192.0.2.11",), "a machine that stays in K3s"), ((), "Talos")])
+@pytest.mark.parametrize("is_load_balancer", [True, False])
+def test_question_names_the_ports_that_end_with_the_machine(home, others, instead, is_load_balancer):
+    home.dns[HOST] = (TUNNEL,)
+    machine = NodeInventory("attic", NODE_OF_K3S, server=True, other_servers=others)
+    assert "ports" not in check(home, "no-name-ends-with-k3s", machine=machine).values.get(FOR_THE_QUESTION, "")
+    spec = {"ports": [{"port": 443}, {"port": 51820, "protocol": "UDP"}], "externalIPs": [] if is_load_balancer else [NODE_OF_K3S]}
+    status = {"loadBalancer": {"ingress": [{"ip": NODE_OF_K3S}] if is_load_balancer else []}}
+    home.clusters.source.put(make_object("Service", "gate", "vpn", spec=spec, status=status))
+    statement = check(home, "no-name-ends-with-k3s", machine=machine).values[FOR_THE_QUESTION]
+    assert f"these ports at {NODE_OF_K3S}: 443/TCP, 51820/UDP of vpn/gate. If your router" in statement
+    assert statement.endswith(f"point it to {instead} first.")
 
 
 def test_no_record_has_to_change_if_the_plan_moves_the_address(home):

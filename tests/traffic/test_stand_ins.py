@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.apps.assignment.objects import read_cluster
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.network_policies import digest_of_rules
 from portkey_migrate.apps.objects.copying import CopyObject
@@ -15,7 +16,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, CalledService, Change, Cluster, Member, Observation, Plan, Volume, unflatten
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.relays import ACTIVE, BY_RELAYS
-from portkey_migrate.machines.k3s.local_data import hosts_of
+from portkey_migrate.machines.k3s.served_hosts import served_paths
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.recipes import all_at_once
 from portkey_migrate.moves.registry import check_by_id
@@ -470,9 +471,9 @@ def test_services_are_bridged_if_the_app_avoids_the_labels_of_its_relay(home, po
 def test_relays_do_not_keep_k3s_from_ending(home):
     slice_ = home.source.objects["EndpointSlice", "speedtest", "speedtest-x1"]
     slice_["endpoints"][0]["targetRef"] = {"kind": "Pod", "name": "speedtest-1"}
-    assert hosts_of(context_of(home), "source") == [INVENTORY.hosts[0].name]
+    assert [path.name for path in served_paths(read_cluster(context_of(home), "source"))] == [INVENTORY.hosts[0].name]
     home.source.objects["Pod", "speedtest", "speedtest-1"]["metadata"]["labels"][RELAY_LABEL] = "speedtest"
-    assert hosts_of(context_of(home), "source") == []
+    assert [path.name for path in served_paths(read_cluster(context_of(home), "source"))] == []
 
 
 def test_budget_leaves_relays_out_and_gets_its_selector_back(home):

@@ -8,17 +8,15 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import has_prefix
+from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
-from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
+from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, SHOW_REPLICAS, healthy_machines, replicas_of
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import is_relay
+from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, NotServed
-from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, Side, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
+from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, value_at
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import listed
-from portkey_migrate.traffic.earlier_releases.names import PROXY
 
 # ---- before a machine gets Talos ----
 # All its data must have a copy elsewhere, unless the plan leaves it behind.
@@ -163,20 +161,31 @@ def _advice(lost: Sequence[Data]) -> list[str]:
 # ---- before the last server is converted ----
 
 
-@check(scenario="app-left-on-k3s", reads=("source",), sources="facts/k3s#the-last-server")
-def k3s_serves_nothing(context: Context) -> CheckResult:
-    """Every app of the plan has moved, and no Ingress of K3s leads users to a Pod there, unless the plan leaves it behind."""
-    left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", "committed")]
-    if left:
-        return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
-    given_up = {*context.plan.leave_behind.get("objects", ()), *(name for app in context.plan.apps.values() for name in app.objects_left_behind)}
-    served = hosts_of(context, "source", given_up)
-    if served:
-        return block(
-            f"K3s still serves {listed(served, _SHOWN)}", "add these apps to phases/apps.yaml, or delete their Ingress",
-            value=len(served), threshold=0, cluster="source",
-        )  # fmt: skip
-    return ok("all apps have moved, and K3s serves no users", value=0, threshold=0, cluster="source")
+@check(
+    blocks=False,
+    real_case="test_end_of_k3s.py::test_finish_names_the_volumes_with_one_replica",
+    reads=("target",),
+    sources="facts/longhorn#healthy-replicas, facts/longhorn#rebuilding",
+)
+def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
+    """Before the last server is converted and before `migrate finish`, each Longhorn volume of Talos has healthy replicas on two machines."""
+    if not context.has_target or (context.machine is not None and not context.machine.is_last_server):
+        return skip("K3s does not end yet", cluster="target")
+    bound = (volume for volume in context.list("target", "PersistentVolume") if value_at(volume, "status.phase") == "Bound")
+    volumes = [volume for volume in bound if value_at(volume, "spec.csi.driver") == DRIVER]
+    if not volumes:
+        return skip("Talos has no volume on Longhorn", cluster="target")
+    replicas = readable(context, "target", "Replica")
+    ready = {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
+    claims = (volume["spec"]["claimRef"] for volume in volumes if len(healthy_machines(replicas_of(volume, replicas or ())) & ready) <= 1)
+    degraded = sorted(f"{claim['namespace']}/{claim['name']}" for claim in claims)
+    values: dict[str, Any] = {"value": len(degraded), "threshold": 0, "cluster": "target"}
+    if not degraded:
+        return ok("each Longhorn volume of Talos has healthy replicas on two machines", **values)
+    what = f"Longhorn on Talos is not known to have a second healthy replica of {listed(degraded, _SHOWN)}"
+    wait = "back them up, or wait for the rebuild. A detached volume needs Longhorn's setting offline-replica-rebuilding. On Talos:"
+    fix = [wait, SHOW_REPLICAS] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
+    return warn(what, fix, **values, **{FOR_THE_QUESTION: f"{what}, so one failed disk can lose this data."})
 
 
 @check(scenario="app-left-on-k3s", sources="facts/k3s#the-last-server")
@@ -195,24 +204,3 @@ def everything_has_moved(context: Context) -> CheckResult:
 
 def _nodes(plan: Plan) -> dict[str, str]:
     return dict.fromkeys((f"node/{name}" for name in plan.nodes), "joined")
-
-
-def hosts_of(context: Context, side: Side, without: Collection[str] = ()) -> list[str]:
-    """The hosts that the ingress of a cluster leads to its own Pods, and not to the other cluster. `without`: `Ingress/namespace/name`."""
-    served = set()
-    for ingress in context.list(side, "Ingress"):
-        namespace = ingress["metadata"]["namespace"]
-        is_wanted = f"Ingress/{namespace}/{ingress['metadata']['name']}" not in without
-        for rule in (value_at(ingress, "spec.rules") or ()) if is_wanted else ():
-            services = {str(value_at(path, "backend.service.name")) for path in value_at(rule, "http.paths") or ()}
-            services = {service for service in services if not has_prefix(service, PROXY)}
-            if any(_has_endpoints(context, side, namespace, name) for name in services):
-                served.add(str(rule.get("host") or ingress["metadata"]["name"]))
-    return sorted(served)
-
-
-def _has_endpoints(context: Context, side: Side, namespace: str, service: str) -> bool:
-    slices = context.list(side, "EndpointSlice", namespace)
-    own = [one for one in slices if value_at(one, r"metadata.labels.kubernetes\.io/service-name") == service]
-    relays = {pod["metadata"]["name"] for pod in context.list(side, "Pod", namespace) if is_relay(pod)} if own else set()
-    return any(value_at(endpoint, "targetRef.name") not in relays for one in own for endpoint in one.get("endpoints") or ())

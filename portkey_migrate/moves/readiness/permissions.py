@@ -71,7 +71,10 @@ def permissions_of(context: Context) -> list[Permission]:
 def optional_permissions(context: Context) -> list[Permission]:
     """Permissions that only some clusters need, or that only improve messages. `permissions-suffice` does not check them."""
     if context.node is not None:
-        return [Permission("list", "source", "Replica", without_it="no node can be converted if K3s has Longhorn")]
+        return [
+            Permission("list", "source", "Replica", without_it="no node can be converted if K3s has Longhorn"),
+            Permission("list", "target", "Replica", without_it="each Longhorn volume of Talos counts as degraded"),
+        ]
     places = [(side, namespace) for side in SIDES for namespace in inventory_of(context).namespaces]
     events = [Permission("list", side, "Event", namespace, without_it="messages about Pods do not include events") for side, namespace in places]
     logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]

@@ -37,6 +37,7 @@ CONVERSION = (
 DRAIN = (
     "drained-pods-come-back",
     "k3s-keeps-quorum",
+    "longhorn-volumes-are-redundant",
     "no-name-ends-with-k3s",
     "plan-can-finish",
     "pods-fit-on-other-nodes",

@@ -88,3 +88,23 @@ def test_only_attacher_blocks_until_the_drain_has_begun(home):
     before, begun = (run(replace(home.context(), key=key), "drained-pods-come-back") for key in ("", "pm-1a2b-7"))
     assert (before.verdict, begun.verdict) == ("block", "ok")
     assert before.fix == "kubectl -n csi-attacher scale deploy/csi-attacher --replicas=2"
+
+
+def on_talos(home, objects, other_servers=()):
+    home.target.put(server("metal1"), server("metal2"), *objects)
+    home.machine = replace(MACHINE, other_servers=other_servers)
+    return run(home.context(), "longhorn-volumes-are-redundant")
+
+
+@pytest.mark.parametrize("risk", [risk for risk in AT_RISK if "cordoned" not in risk])
+def test_question_of_the_last_server_names_degraded_volumes_of_talos(home, risk):
+    result = on_talos(home, AT_RISK[risk])
+    assert result.verdict == "warn"
+    assert "a second healthy replica of notes/data" in result.values[FOR_THE_QUESTION]
+    assert on_talos(home, AT_RISK[risk], MACHINE.other_servers).verdict == "skip"
+
+
+@pytest.mark.parametrize("state", ["running", "stopped"])
+def test_two_replicas_on_talos_are_enough(home, state):
+    """The third one needs the machine that is being converted."""
+    assert on_talos(home, [VOLUME, replica("metal1", state), replica("metal2", state), replica("", "stopped", healthyAt="")]).verdict == "ok"

@@ -68,7 +68,7 @@ node:
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
     disk-for-talos-is-certain drained-pods-come-back etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum
     k3s-service-can-be-controlled machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice plan-can-finish
-    no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
+    longhorn-volumes-are-redundant no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
     pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists
     talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free vm-is-the-machine vm-snapshot-exists
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer

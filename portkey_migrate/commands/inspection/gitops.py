@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
-from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, is_automated
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, in_git, is_automated
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.gitops.folder import FOR_GIT, FolderRequest
 from portkey_migrate.apps.platform.platforms import GITOPS_ENGINES
@@ -44,8 +44,12 @@ def tasks_before_apps(home: Home) -> Iterator[Item]:
     target = home.products[1]
     if target.gitops == "none":
         return
-    if target.gitops == ARGOCD and applications_of_apps(home.assignment, {app.name for app in home.apps if app.installed}):
+    if target.gitops == ARGOCD and (applications := applications_of_apps(home.assignment, {app.name for app in home.apps if app.installed})):
         yield Item({"task": COPY_APPLICATIONS}, "Argo CD on Talos syncs none of them before `migrate` moves it")
+        copies = (key for key in applications if home.target is None or key not in home.target.cluster)
+        if restoring := ", ".join(key.name for key in copies if in_git(home.assignment.objects[key], "ReplicationDestination")):
+            question = f"Do these Applications on Talos follow a revision in Git that has no ReplicationDestination: {restoring}?"
+            yield Item({"task": "talos-restores-no-backup", "ask": question}, "else Argo CD would restore old backups, and the moves are refused")
     names = {name for app in home.assignment.apps.values() for name in (app.name, *(key.name for key in app.deployed_by))} - {"flux-system"}
     there = home.target.all("Kustomization", "Application") if home.target is not None else ()
     active = sorted(one["metadata"]["name"] for one in there if one["metadata"]["name"] in names and _is_active(one))

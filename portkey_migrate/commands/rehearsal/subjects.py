@@ -11,6 +11,7 @@ from typing import Any
 
 from portkey_migrate.commands.session.inspect import SIMULATION
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.plan import Plan, PlatformNames
 from portkey_migrate.core.model.tasks import FREE_K3S_DISKS
 from portkey_migrate.core.plan import document
@@ -135,7 +136,7 @@ def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Co
     for file in sorted((home / "phases").glob("[!.]*.y*ml")):
         content = document.read(str(file), file.read_bytes()).value
         if file.stem == "apps":
-            content["apps"] = {name: _without_absent_needs(entry, apps) for name, entry in content["apps"].items() if name in apps}
+            content["apps"] = {name: _simulated_app(entry, apps, left_out) for name, entry in content["apps"].items() if name in apps}
         elif file.stem == "migration":
             content["nodes"] = {name: entry for name, entry in (content.get("nodes") or {}).items() if f"node/{name}" not in left_out}
             if "task/vm-snapshots" in left_out:
@@ -153,6 +154,14 @@ def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Co
                 continue
         _write(phases / file.name, content)
     return into
+
+
+def _simulated_app(entry: Mapping[str, Any], apps: Collection[str], left_out: Collection[str]) -> dict[str, Any]:
+    """The entry of an app. A machine that is not simulated cannot get its USB device."""
+    simulated = _without_absent_needs(entry, apps)
+    if f"node/{value_at(entry, 'usb.node')}" in left_out:
+        del simulated["usb"]
+    return simulated
 
 
 def _simulated(row: list[dict[str, Any]], apps: Collection[str], left_out: Collection[str]) -> Iterator[dict[str, Any]]:

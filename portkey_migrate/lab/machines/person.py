@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Literal
 
-from portkey_migrate.lab.initial_objects import create_missing, create_storage
+from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, create_storage
 from portkey_migrate.lab.machines.machine import ISO
 from portkey_migrate.lab.storage.volumes import DRIVER
 from portkey_migrate.lab.world import Simulation
@@ -35,13 +35,14 @@ class ScriptedAnswers:
 
 
 # ---- actions ----
-# The person who switches machines on and off, inserts a USB stick, connects Flux and Ceph, and changes DNS, when `migrate` asks whether that is done.
+# The person who switches machines on and off, inserts a USB stick, sets up GitOps and Ceph, and changes DNS, when `migrate` asks whether that is done.
 
 _OFF = re.compile(r"Switch (\S+) off")
 _FROM_ISO = re.compile(r"Start (\S+) from the Talos ISO")
 _FROM_DISK = re.compile(r"start it from its K3s disk")
 _FLUX = re.compile(r"Does Flux on Talos have your GitRepository")
 _CEPH = re.compile(r"Can Pods on Talos use volumes of your Ceph cluster")
+_REVISION = re.compile(r"Do these Applications on Talos follow a revision .*: (.*)\?")
 _NAMES = re.compile(r"Do all host names lead to the ingress on (Talos|K3s)")
 
 
@@ -61,6 +62,8 @@ def act(world: Simulation, question: str) -> None:
             create_missing(world, "target", obj)
     if _CEPH.search(question):
         _connect_ceph(world, with_snapshots="VolumeSnapshotClass" in question)
+    if asked := _REVISION.search(question):
+        _follow_revision_of_talos(world, asked[1].split(", "))
     names = _NAMES.search(question)
     side = "target" if names is not None and names[1] == "Talos" else "source"
     if names is not None and side in world.environment.ingresses:
@@ -76,3 +79,11 @@ def _connect_ceph(world: Simulation, *, with_snapshots: bool) -> None:
     if with_snapshots and target.get("storage-class"):
         metadata = {"name": target["storage-class"], "annotations": {"snapshot.storage.kubernetes.io/is-default-class": "true"}}
         create_missing(world, "target", {"kind": "VolumeSnapshotClass", "metadata": metadata, "driver": DRIVER, "deletionPolicy": "Delete"})
+
+
+def _follow_revision_of_talos(world: Simulation, applications: list[str]) -> None:
+    revision = (world.environment.facts["clusters"]["target"].get("argocd") or {}).get("revision")
+    for application in world.store.list("target", "Application"):
+        namespace, name = application["metadata"]["namespace"], application["metadata"]["name"]
+        if revision and name in applications:
+            world.store.patch("target", "Application", namespace, name, {"spec": {"source": {"targetRevision": revision}}}, INITIAL_WRITER)

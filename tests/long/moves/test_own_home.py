@@ -75,19 +75,6 @@ def test_home_with_argocd_and_ceph_is_rehearsed(tmp_path: Path) -> None:
     assert "There are no ApplicationSets" in " ".join(document["simplified"])
 
 
-@pytest.mark.world("fork", "subprocess", "sleep")
-@pytest.mark.parametrize(("world", "strategy"), [("portkey", "rolling"), ("portkey-start", "rolling"), ("solo", "all-at-once")])
-def test_apps_are_rehearsed_without_the_machines_of_the_plan(tmp_path, world, strategy):
-    folder = tmp_path / "home"
-    folder.mkdir()
-    with lab_operator(tmp_path, world, folder) as operator:
-        assert operator.run_command("init", "--strategy", strategy).code == 0
-    answer(folder)
-    document = rehearse("all", home=folder, home_state=tmp_path / "state", folder=tmp_path / "run")
-    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
-    assert {app["state"] for app in document["apps"]} in ({"committed"}, {"reclaimed"})
-
-
 @pytest.mark.world("fork")
 def test_home_with_longhorn_is_rehearsed(tmp_path: Path) -> None:
     attic = lab_home("attic")

@@ -1,0 +1,50 @@
+"""`migrate rehearse all` passes on the plan that `migrate init` writes for each world of the lab."""
+
+import pytest
+
+from portkey_migrate.commands.rehearsal.rehearse import rehearse
+from portkey_migrate.lab.worlds import catalog as worlds
+from tests.support.homes import answer
+from tests.support.lab_operator import lab_operator
+
+pytestmark = [pytest.mark.world("fork", "subprocess", "sleep"), pytest.mark.timeout(3600)]  # 29 apps on a busy computer pass the usual limit
+
+
+@pytest.fixture
+def plan(world, strategy, tmp_path):
+    folder = tmp_path / "home"
+    folder.mkdir()
+    with lab_operator(tmp_path, world, folder) as operator:
+        result = operator.run_command("init", "--strategy", strategy)
+        assert result.code == 0, result
+    answer(folder)
+    if world == "solo":  # the answers are for the network of portkey
+        settings = folder / "phases" / "migration.yaml"
+        settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1."))
+    return folder
+
+
+def assert_all_has_moved(document):
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")
+    assert {app["state"] for app in document["apps"]} in ({"committed"}, {"reclaimed"})
+
+
+@pytest.mark.parametrize(("world", "strategy"), [*((world, "rolling") for world in worlds.names()), ("solo", "all-at-once")])
+def test_apps_move_in_the_home_that_init_has_described(plan, tmp_path):
+    assert_all_has_moved(rehearse("all", home=plan, home_state=tmp_path / "state", folder=tmp_path / "run"))
+
+
+@pytest.mark.parametrize(("world", "strategy"), [("portkey-start", "rolling"), ("solo", "all-at-once")])
+def test_machines_and_platform_move_in_the_world_itself(plan, world, tmp_path):
+    document = rehearse("all", home=plan, world=world, folder=tmp_path / "run")
+    assert_all_has_moved(document)
+    assert {node["state"] for node in document["nodes"]} == {"joined"}
+
+
+@pytest.mark.parametrize(("world", "strategy"), [("portkey-start", "rolling")])
+def test_rehearsal_says_once_why_a_command_has_failed(plan, world, tmp_path):
+    """The operator is not asked to connect Ceph."""
+    phase = plan / "phases" / "2-platform.yaml"
+    phase.write_text(phase.read_text().replace("your Ceph cluster", "any kind"))
+    (reason,) = rehearse("all", home=plan, world=world, folder=tmp_path / "run")["reasons"]
+    assert "the default StorageClass has created no volume" in reason

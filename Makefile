@@ -47,16 +47,17 @@ test-lab: ## The long suites in the lab: SUITE=moves|rehearsals|migration|crash|
 e2e: ## The suites with real programs: SUITE=clusters|conformance|services (clusters needs root)
 	+@$(call run-suites,$(E2E_SUITES))
 
-# For macOS, mypy reads only the files that call the system, which takes a fraction of the time. volume_copy runs in Pods.
+# For macOS, mypy reads only the files that call the system, which takes a fraction of the time. It lacks the types from the other files, so
+# it leaves the checks that need them to the run for Linux. volume_copy runs in Pods.
 SYSTEM_MODULES := ctypes|errno|fcntl|mmap|os|resource|select|selectors|signal|socket|sys|termios|time
-SYSTEM_CALLERS = $(shell grep -rlE --include='*.py' --exclude-dir=volume_copy '^ *(import|from) ($(SYSTEM_MODULES))( |$$)' portkey_migrate docs)
+SYSTEM_CALLERS = $(shell grep -rlE --include='*.py' --exclude-dir=volume_copy '^ *(import|from) ($(SYSTEM_MODULES))( |$$)' portkey_migrate)
 
 lint: $(READY) ## ruff, mypy for Linux and macOS, and the import rules
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy --platform linux
 	@$(BIN)/mypy --platform darwin --python-version 3.11 --config-file= --cache-dir .mypy_cache/darwin --explicit-package-bases \
-		--follow-imports skip --no-site-packages --ignore-missing-imports $(SYSTEM_CALLERS)
+		--follow-imports skip --no-site-packages --ignore-missing-imports --no-strict-optional --disable-error-code has-type $(SYSTEM_CALLERS)
 	@$(BIN)/lint-imports
 
 servers: $(READY) ## Install the API server and etcd for `bench` and the suite conformance (once)

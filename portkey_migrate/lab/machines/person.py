@@ -35,7 +35,7 @@ class ScriptedAnswers:
 
 
 # ---- actions ----
-# The person who switches machines on and off, inserts a USB stick, sets up GitOps and Ceph, and changes DNS, when `migrate` asks whether that is done.
+# The person who switches machines on and off, inserts a USB stick, sets up GitOps and Ceph, and changes DNS, when `migrate` asks for it.
 
 _OFF = re.compile(r"Switch (\S+) off")
 _FROM_ISO = re.compile(r"Start (\S+) from the Talos ISO")

@@ -15,7 +15,7 @@ do:
       - [kubectl, --context, "{target}", apply, --server-side, --filename, "https://raw.githubusercontent.com/prometheus-operator/prometheus-operator/v0.82.2/example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml"]
       - [kubectl, --context, "{target}", apply, --server-side, --filename, "https://raw.githubusercontent.com/rook/rook/v1.19.1/deploy/examples/crds.yaml"]
       - [kubectl, --context, "{target}", apply, --server-side, --filename, "https://github.com/cert-manager/cert-manager/releases/download/v1.19.3/cert-manager.crds.yaml"]
-    done: [kubectl, --context, "{target}", wait, --for=condition=Established, crd/volumesnapshots.snapshot.storage.k8s.io, crd/servicemonitors.monitoring.coreos.com, --timeout=5s]
+    done: [kubectl, --context, "{target}", wait, --for=condition=Established, crd/volumesnapshots.snapshot.storage.k8s.io, crd/servicemonitors.monitoring.coreos.com, crd/cephclusters.ceph.rook.io, crd/clusterissuers.cert-manager.io, --timeout=5s]
   - task: seed-ceph-access # before Rook, which needs the Secrets and the list of monitors that K3s has
   - - task: install-rook-external # without pools: the operator on K3s configures them
       needs: { task/install-crds: done, task/seed-ceph-access: done }

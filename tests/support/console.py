@@ -39,7 +39,7 @@ class Machine:
     clock: FakeClock
     events: list[str] = field(default_factory=list)
     installed: bool = False
-    release: str = ""  # the status of the release, or "missing"; "": deployed if it is installed
+    release: str = ""  # the status of the release, "missing" or "unreadable"; "": deployed if it is installed
     answers: bool = True  # whether the cluster answers kubectl
     refuses: bool = False  # whether it refuses connections
     done_output: str = ""
@@ -55,6 +55,9 @@ class Machine:
         if argv[0] == "kubectl":
             attended.output(self.done_output)
             return CommandResult(0 if self.installed and self.answers and not self.refuses else 1 if self.answers else 124, "", "")
+        if argv[1] == "history" and self.release == "unreadable":
+            attended.output('{"revisions": []}')
+            return CommandResult(0, "", "")
         if argv[1] == "history":
             status = self.release or ("deployed" if self.installed else "")
             attended.output("WARNING: Kubernetes configuration file is group-readable")

@@ -85,6 +85,8 @@ class RunCommands(Step):
             self._refuse_unknown_outcome(ref, answer, context)
         if answer.values.get("exit") in _NOT_STARTED:
             raise Blocked(answer.message, why="the command in `done` cannot be started")
+        if answer.values.get("unreadable"):
+            raise Blocked(answer.message, why="it is unknown whether the release is installed. Use Helm 3 or 4", hint="migrate doctor")
         return Observation({"undone": not answer.passes} if ref.kind == UNDO else {"done": answer.passes})
 
     def _refuse_unknown_outcome(self, ref: Ref, answer: CheckResult, context: Context) -> None:
@@ -140,6 +142,8 @@ class RunCommands(Step):
                 continue
             if found["status"]:
                 return not_yet(f"its Helm release is {found['status']}")
+            if not found["code"]:
+                return unknown(f"the output of `helm history` has no status: {found['last_line'] or 'it is empty'}", unreadable=True)
             return _unsuccessful(command, found)
         return answer
 

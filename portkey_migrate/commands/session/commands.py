@@ -41,8 +41,20 @@ _LONGEST = 5000  # characters of a line; the search for secrets takes too long i
 #: A line of the recap, which has one for each machine (facts/ansible#a-playbook-without-hosts).
 _HOST_IN_RECAP = re.compile(r"\S+\s+: ok=\d+\s")
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-#: Helm refuses a release whose last installation was killed (facts/platform-components#helm).
-_RELEASE_IS_PENDING = "another operation (install/upgrade/rollback) is in progress"
+#: What Helm and kubectl report for a custom resource whose definition is not served (facts/platform-components#custom-resource-definitions).
+_NO_DEFINITION = "no matches for kind"
+#: Helm 4 applies the folder `crds` of a chart over the definitions that are there. Helm 3 leaves them as they are.
+_OTHER_DEFINITION, _LIKE_HELM_3 = "failed to install CRD .*Apply failed with .* conflict", "--server-side=false"
+_DEFINITION_PAUSE, _EARLIER_DEFINITION_LIMIT = 5.0, 60.0  # seconds
+#: By the pattern of an error (facts/platform-components#helm, facts/platform-components#charts-that-k3s-builds).
+_REMEDIES = {
+    "another operation .* is in progress": ("An earlier installation was interrupted. If none is running, remove the release with `helm uninstall`"),
+    "don't meet the specifications of the schema": (
+        "Correct each of these values in `overrides` of {task}. To ignore them, as the charts of K3s do, add --skip-schema-validation to its `run`"
+    ),
+    "only supports Traefik Proxy up to": "To keep the image, add `versionOverride` with that version to `overrides` of {task}",
+    _NO_DEFINITION: "See why the Pod that defines this kind does not start, or add its CustomResourceDefinition to `copies` of an earlier task",
+}
 #: Commands that describe what has to exist, so that a second run changes nothing else.
 _REPEATABLE = (("kubectl", "apply"), ("helm", "upgrade"))
 #: What they report if a connection fails (facts/platform-components#connections-that-fail).
@@ -59,6 +71,10 @@ class CommandFailed(SendRefused):
         super().__init__(status, "", message)
         self.args = (message,)
         self.connection_failed = connection_failed
+
+
+class _ExpectedFailure(Exception):
+    """A command has failed with an error after which it runs again. The arguments are the patterns that matched."""
 
 
 class _Run(NamedTuple):
@@ -115,9 +131,9 @@ class Commands(System):
                 self._download_and_render(run, change.sent_only["chart"], change.sent_only["kubernetes"])
                 return ""
             commands = change.sent_only["run"]
-            for words in commands:
+            for number, words in enumerate(commands):
                 try:
-                    self._run(self._with_values(run, words), self._with_downloaded_chart(words))
+                    self._run_when_defined(self._with_values(run, words), self._with_downloaded_chart(words), is_first=not number)
                 except CommandFailed as error:
                     if error.connection_failed and all(map(_is_repeatable, commands)):
                         raise NoReply(error.message) from None
@@ -173,14 +189,34 @@ class Commands(System):
 
     # ---- one command ----
 
-    def _run(self, run: _Run, words: Sequence[str], until: str = "") -> None:
-        """`until`: the line from which on the output is dropped."""
+    def _run_when_defined(self, run: _Run, words: Sequence[str], *, is_first: bool) -> None:
+        """Repeats a command until its kinds are served. Helm can end before the Pod that defines them has started, also with `--wait`.
+
+        The first command of a task waits only briefly, because the tasks that could bring its definitions are done.
+        """
+        clock = self.ports.clock
+        last_attempt = run.ends - 3 * _DEFINITION_PAUSE  # leaves it the time to say what is missing
+        if is_first:
+            last_attempt = min(last_attempt, clock.monotonic() + _EARLIER_DEFINITION_LIMIT)
+        while _is_repeatable(words) and clock.monotonic() < last_attempt:
+            try:
+                return self._run(run, words, expected=[_NO_DEFINITION] if _LIKE_HELM_3 in words else [_NO_DEFINITION, _OTHER_DEFINITION])
+            except _ExpectedFailure as failure:
+                if _OTHER_DEFINITION in failure.args:
+                    words = (*words, _LIKE_HELM_3)
+                else:
+                    clock.sleep(_DEFINITION_PAUSE)
+        return self._run(run, words)
+
+    def _run(self, run: _Run, words: Sequence[str], until: str = "", expected: Sequence[str] = ()) -> None:
+        """`until`: the line from which on the output is dropped. `expected`: the patterns of errors that the caller handles."""
         task, ends, lock, log, path, values = run
         words, stdin = (words, "") if values is None else helm.with_values(words, values)
         hidden = _as_secret(values or {}, words)
         clock, program = self.ports.clock, os.path.basename(words[0])  # noqa: PTH119 (a word of a command, not a path of ours)
         began, last, hosts, dropping = clock.monotonic(), deque[str](maxlen=_LAST_LINES), False, False
         unmasked = deque[str](maxlen=_LAST_LINES)  # the same lines as in `last`, for decisions only
+        known_errors = set[str]()  # a long list of values or objects can follow them
 
         def output(line: str) -> None:
             nonlocal hosts, dropping
@@ -190,6 +226,7 @@ class Commands(System):
             if line:
                 hosts = hosts or bool(_HOST_IN_RECAP.match(line))
                 unmasked.append(_COLOUR.sub("", line))
+                known_errors.update(error for error in (*_REMEDIES, *expected) if re.search(error, line[:_LONGEST]))
                 last.append(self._masked(line, hidden))
                 log.write(f"{last[-1]}\n")
             why, passed = last[-1] if last else "no output yet", clock.monotonic() - began
@@ -201,6 +238,8 @@ class Commands(System):
         took = clock.monotonic() - began
         log.write(f"{clock.now():%Y-%m-%d %H:%M:%S} UTC: exit status {ran.code} after {took:.0f} s\n")
         self._raise_if_stopped(ran.code, task)
+        if ran.code and (handled := known_errors.intersection(expected)):
+            raise _ExpectedFailure(*handled)
         problem = ""
         if ran.code == TIMED_OUT:
             problem = f"{program} was stopped after {took:.0f} s, the limit in the plan"
@@ -212,10 +251,9 @@ class Commands(System):
             lines = list(last) or [self._masked(line, hidden) for line in ran.stderr.splitlines()[-_LAST_LINES:]]
             self.say({"event": "output", "subject": f"task/{task}", "name": f"run:{task}", "lines": lines, "file": str(path)})
             reported = list(unmasked) or ran.stderr.splitlines()[-_LAST_LINES:]
-            if any(_RELEASE_IS_PENDING in line for line in reported):
-                problem += ", because an earlier installation was interrupted. If none is running, remove the release with `helm uninstall`"
-            connection_failed = any(_CONNECTION_FAILED.search(line) for line in reported)
-            raise CommandFailed(ran.code, f"{problem}{f': {_reason(lines)}' if lines else ''}", connection_failed=connection_failed)
+            failure = f"{problem}: {_reason(lines).rstrip('.')}" if lines else problem
+            message = ". ".join([failure, *(_REMEDIES[error].format(task=task) for error in sorted(known_errors))])
+            raise CommandFailed(ran.code, message, connection_failed=any(_CONNECTION_FAILED.search(line) for line in reported))
 
     def _raise_if_stopped(self, code: int, task: str) -> None:
         if code and self.stopping():
@@ -298,8 +336,8 @@ def _as_secret(values: Mapping[str, Any], command: Sequence[str]) -> Mapping[str
 
 
 def _reason(lines: Sequence[str]) -> str:
-    """The last line, without the advice that Helm adds to an error in a template."""
-    return next((line for line in reversed(lines) if not line.startswith("Use --debug flag")), lines[-1])
+    """The last line, without the advice that Helm and kubectl add to an error."""
+    return next((line for line in reversed(lines) if not line.startswith(("Use --debug flag", "ensure CRDs are installed"))), lines[-1])
 
 
 def _is_repeatable(words: Sequence[str]) -> bool:

@@ -218,3 +218,25 @@ def test_output_of_done_is_shown_without_secrets(console: Console) -> None:
     assert "DB_PASSWORD=" in failed.what
     assert "hunter22" not in failed.what
     assert TOKEN not in failed.what
+
+
+def test_history_that_cannot_be_read_stops_the_task_before_its_command(console):
+    console.machine.installed, console.machine.release = True, "unreadable"
+    stopped = console.advance()
+    assert console.machine.ran == []
+    assert 'has no status: {"revisions": []}' in f"{stopped.what} {stopped.why}"
+
+
+def test_only_the_command_that_lacks_a_definition_is_repeated(console):
+    console.change_task(run=(console.task.commands.run[0], ("helm", "upgrade", "pool", "./pool")), timeout=900.0)
+    console.machine.output, console.machine.events = 'no matches for kind "Pool"', ["", *["failed"] * 30]
+    assert done(console.advance())
+    assert ["pool" in words for words in console.machine.ran] == [False, *[True] * 31]
+
+
+@pytest.mark.parametrize(("verb", "attempts"), [("upgrade", 7), ("install", 1)])
+def test_definition_that_no_task_brings_is_named_within_a_minute(console, verb, attempts):
+    console.change_task(run=(("helm", verb, "pool", "./pool"),), timeout=900.0)
+    console.machine.output, console.machine.events = 'no matches for kind "Pool"', ["failed"] * 100
+    assert 'kind "Pool". See why' in console.advance().what
+    assert len(console.machine.ran) == attempts

@@ -19,7 +19,7 @@ Generated from the code by `make docs`. Do not edit this page.
 _STATES = "`migrate advance` stops at each gate."
 _VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
 A component has the number of its chart. The last column has the newest whose program [has run in `make e2e`](limits.md#what-has-run-for-real).
-`migrate lint` names newer versions of a plan in one line, which is no warning."""
+`migrate lint` names newer versions of a plan in one line, which is no warning. `migrate doctor` prints the download of this Helm."""
 
 #: What is true in each state of each kind.
 _MEANINGS = {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import platform
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -27,6 +28,7 @@ from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Un
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import count, shell_line, shell_word
@@ -35,6 +37,7 @@ from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.machines.proxmox.checks import missing_privileges
 from portkey_migrate.moves import registry
+from portkey_migrate.systems.local.computer import this_computer
 from portkey_migrate.systems.local.credential_files import files_of
 from portkey_migrate.systems.local.installation import command_for_extras
 
@@ -46,8 +49,15 @@ if TYPE_CHECKING:
 LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
 _JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * MIB, 2048 * MIB  # a phase makes several snapshots of some hundred MiB
-_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 Version = tuple[int, ...]
+#: The first Helm with each option, or with charts from a registry (facts/platform-components#helm).
+_HELM_NEEDS = {
+    "--create-namespace": (3, 2),
+    "oci://": (3, 8),
+    "--set-json": (3, 10),
+    "--skip-schema-validation": (3, 16),
+    "--take-ownership": (3, 17),
+}
 
 
 class Finding(NamedTuple):
@@ -102,7 +112,7 @@ class Examination:
             **({"restic": self._restic} if self.plan.all_at_once is not None else {}),
             "notifications": lambda: [Finding("notifications", self._notifications())],
         })  # fmt: skip
-        found += self._side_by_side({"kubectl": self._kubectl, "helm": self._helm, **self._machines()})
+        found += self._side_by_side({"Kubernetes": self._kubernetes, "kubectl": self._kubectl, "helm": self._helm, **self._machines()})
         return [*found, *self._folders(), Finding("command migrate", first_on_path(os.environ.get("PATH", "")))]
 
     def _side_by_side(self, jobs: Mapping[str, Callable[[], list[Finding]]]) -> list[Finding]:
@@ -228,22 +238,34 @@ class Examination:
 
     # ---- programs ----
 
+    @property
+    def _servers(self) -> dict[str, str]:
+        """The version of Kubernetes by cluster. Until Talos exists, it has that of the plan."""
+        return {"target": self.plan.target.facts.get("kubernetes", ""), **self._versions}
+
+    def _kubernetes(self) -> list[Finding]:
+        """K3s can have been upgraded since the plan was written."""
+        on_k3s, on_talos = self._servers.get("source", ""), self._servers["target"]
+        if not minor(on_talos) or minor(on_talos) >= minor(on_k3s):
+            return []
+        fix = "upgrade Kubernetes on Talos" if "target" in self._versions else "raise `target.kubernetes` in phases/migration.yaml"
+        return [Finding("Kubernetes", warn(f"it goes back from {on_k3s} on K3s to {on_talos} on Talos", fix))]
+
     def _kubectl(self) -> list[Finding]:
-        if not self._uses("kubectl"):
+        if "kubectl" not in self._words:
             return [Finding("kubectl", skip("no command of the plan uses it"))]
         ran = self.connections.ports.run(["kubectl", "version", "--client", "--output=json"], LIMIT)
-        text = ""
+        text = (ran.stderr or ran.stdout).strip()
         with suppress(ValueError, KeyError, TypeError):
             text = str(json.loads(ran.stdout)["clientVersion"]["gitVersion"])
-        servers = {"target": self.plan.target.facts.get("kubernetes", ""), **self._versions}
-        return [Finding("kubectl", kubectl_fits(text, {CLUSTERS[side]: version for side, version in servers.items() if version}))]
+        return [Finding("kubectl", kubectl_fits(text, {CLUSTERS[side]: version for side, version in self._servers.items() if version}))]
 
     def _helm(self) -> list[Finding]:
-        if not self._uses("helm"):
+        if "helm" not in self._words:
             return [Finding("helm", skip("no command of the plan uses it"))]
         ran = self.connections.ports.run(["helm", "version", "--short"], LIMIT)
-        # facts/platform-components#custom-resource-definitions
-        return [Finding("helm", helm_fits(ran.stdout.strip(), (3, 17) if self._uses("--take-ownership") else (3, 0)))]
+        least = max((version for start, version in _HELM_NEEDS.items() if any(word.startswith(start) for word in self._words)), default=(3, 0))
+        return [Finding("helm", helm_fits((ran.stdout or ran.stderr).strip(), least))]
 
     def _restic(self) -> list[Finding]:
         version = cast("Exports", self.connections.system(EXPORTS)).version()
@@ -252,9 +274,10 @@ class Examination:
         fix = "https://github.com/restic/restic/releases"
         return [Finding("restic", block(f"restic is {version or 'not installed'}, and {least_version()} or newer is needed", fix))]
 
-    def _uses(self, word: str) -> bool:
-        """Whether a command of the plan contains this word."""
-        return any(word in command.words for task in self.plan.tasks.values() for command in task.commands.of(task.name))
+    @property
+    def _words(self) -> set[str]:
+        """The words of all commands of the plan."""
+        return {word for task in self.plan.tasks.values() for command in task.commands.of(task.name) for word in command.words}
 
     # ---- folders ----
 
@@ -271,41 +294,40 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     except (ValueError, TypeError):
         return unknown("the server did not say its time", "date -u")
     if abs(ahead) > _CLOCK_LIMIT:
-        set_the_time = "sudo systemsetup -setusingnetworktime on" if os.uname().sysname == "Darwin" else "sudo timedatectl set-ntp true"
+        set_the_time = "sudo systemsetup -setusingnetworktime on" if platform.system() == "Darwin" else "sudo timedatectl set-ntp true"
         return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", set_the_time)
     return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
 
 
 def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
-    """Whether kubectl is within one minor version of all clusters (facts/kubernetes#versions-of-kubectl)."""
-    own, minors = minor(kubectl), {name: minor(version)[1] for name, version in servers.items() if minor(version)}
+    """Whether kubectl is within one minor version of all clusters (facts/kubernetes#versions-of-kubectl). Outside, it runs without support."""
+    own, minors = minor(kubectl), [minor(version)[1] for version in servers.values() if minor(version)]
     if not minors:
         return unknown("the versions of the clusters are not known")
-    fitting = range(max(minors.values()) - 1, min(minors.values()) + 2)
     needed = "Kubernetes " + " and ".join(f"{version} ({name})" for name, version in servers.items())
-    if not fitting:
-        return warn(f"no version of kubectl works with {needed}")
-    fix = f"curl -LO https://dl.k8s.io/release/v1.{fitting[0]}.0/bin/linux/{_architecture()}/kubectl"
+    fitting, middle = range(max(minors) - 1, min(minors) + 2), (min(minors) + max(minors)) // 2
+    fix = f"curl -LO https://dl.k8s.io/release/v1.{middle}.0/bin/{'/'.join(this_computer())}/kubectl"
     if not own:
-        return block("kubectl is not installed, or does not tell its version", fix)
+        return block(_without_version("kubectl", kubectl), fix)
+    if not fitting:
+        return warn(f"no version of kubectl is supported with {needed}")
     if own[1] not in fitting:
-        return block(f"it is {kubectl}, more than one minor version away from {needed}", fix)
+        return warn(f"it is {kubectl}, more than one minor version away from {needed}", fix)
     return ok(f"{kubectl} works with {needed}")
 
 
 def helm_fits(helm: str, least: Version) -> CheckResult:
     wanted = ".".join(map(str, least))
-    fix = f"curl -LO https://get.helm.sh/helm-v{wanted}.0-linux-{_architecture()}.tar.gz"
+    fix = f"curl -LO https://get.helm.sh/helm-{VERSIONS['helm'].proposed}-{'-'.join(this_computer())}.tar.gz"
     if not minor(helm):
-        return block("helm is not installed, or does not tell its version", fix)
+        return block(_without_version("helm", helm), fix)
     if minor(helm) < least:
         return block(f"helm is {helm}, and the plan needs {wanted} or newer", fix)
     return ok(f"{helm} (needed: {wanted} or newer)")
 
 
-def _architecture() -> str:
-    machine = os.uname().machine
-    return _ARCHITECTURES.get(machine, machine)
+def _without_version(program: str, output: str) -> str:
+    return ": ".join([f"{program} is not installed, or does not tell its version", *output.splitlines()[:1]])
 
 
 def folder_fits(folder: Path, space: int, *, private: bool) -> CheckResult:

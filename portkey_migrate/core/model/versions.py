@@ -20,6 +20,7 @@ DATE = "2026-12-29"
 VERSIONS = {
     "talos": Versions("v1.12.11", has_run="v1.12.6"),
     "kubernetes": Versions("v1.35.4", has_run="v1.34.3"),
+    "helm": Versions("v4.2.0", has_run="v4.2.0"),
     "argo-cd": Versions("9.5.21", has_run="9.5.21", program="3.4.3"),
     "cert-manager": Versions("v1.19.3"),
     "cilium": Versions("1.20.5"),
@@ -38,6 +39,12 @@ VERSIONS = {
     "volsync": Versions("0.14.0"),
 }
 PROPOSED_TALOS = VERSIONS["talos"].proposed
+OLDEST_KUBERNETES_OF_CILIUM = (1, 33)
+#: A chart for each earlier minor version of a program, with that program. A newer Flux no longer serves the APIs that an older home has in Git.
+OLDER_CHARTS = {
+    "flux2": {"2.9.2": "2.0.1", "2.11.1": "2.1.2", "2.12.4": "2.2.3", "2.13.0": "2.3.0", "2.14.1": "2.4.0", "2.15.0": "2.5.1", "2.16.4": "2.6.4",
+              "2.17.2": "2.7.5", "2.18.3": "2.8.5"},
+}  # fmt: skip
 
 
 def numbers(version: str) -> tuple[int, ...]:

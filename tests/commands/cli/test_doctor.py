@@ -20,8 +20,12 @@ from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.doctor import Examination, Finding, first_on_path, folder_fits, helm_fits, kubectl_fits, same_clock
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.results import block, ok, warn
+from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.model.ways import VolumeSettings
+from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.systems.settings import Settings
 from tests.support.lab_operator import lab_operator
 from tests.support.manifests import plan
@@ -45,7 +49,7 @@ def test_lab_is_examined_before_the_new_cluster_exists(tmp_path: Path) -> None:
         broken = operator.run_command("doctor")
     assert broken.code == 3, broken
     assert f"chmod 600 {kubeconfig}" in broken.out
-    assert "talosctl version --client" in broken.out
+    assert "chmod +x talosctl" in broken.out
     assert "machines of K3s" in broken.out
 
 
@@ -115,10 +119,11 @@ def test_no_command_runs_longer_than_the_limit() -> None:
     ("kubectl", "servers", "verdict", "fix"),
     [
         ("v1.34.2", K3S, "ok", ""),
-        ("v1.35.0", K3S, "block", "v1.34.0"),
-        ("v1.33.0", K3S, "block", "v1.34.0"),
+        ("v1.35.0", K3S, "warn", "v1.34.0"),
+        ("v1.33.0", K3S, "warn", "v1.34.0"),
         ("", K3S, "block", "v1.34.0"),
         ("v1.34.0", {"K3s": "v1.32.0", "Talos": "v1.35.0"}, "warn", ""),
+        ("Usage: kubectl", {"K3s": "v1.32.0", "Talos": "v1.35.0"}, "block", "v1.33.0"),
         ("v1.34.0", {}, "unknown", ""),
     ],
 )
@@ -201,3 +206,34 @@ def test_warning_is_no_problem() -> None:
     assert Doctor(findings[:2]).problems == []
     assert Doctor(findings[:2]).blocks(wide=False)[-1] == Line("1 warning, no problem", prefix="! ")
     assert Doctor(findings).problems == Doctor(findings).names() == ["c"]
+
+
+@pytest.mark.parametrize(
+    ("word", "output", "message"),
+    [
+        ("--set-json", "v3.9.4", "needs 3.10"),
+        ("--skip-schema-validation", "v3.15.0", "needs 3.16"),
+        ("oci://charts.example/a", "v3.7.0", "needs 3.8"),
+        ("--wait", "Client: v2.17.0", "does not tell its version: Client: v2.17.0"),
+    ],
+)
+def test_helm_that_cannot_run_the_plan_blocks(tmp_path, repo, word, output, message):
+    examined = examination(tmp_path, repo)
+    examined.plan = replace(examined.plan, tasks={"a": Task("a", "run", commands=Commands((("helm", "install", word),)))})
+    examined.connections.ports.run = lambda *_: CommandResult(0, output, "")
+    (found,) = examined._helm()
+    assert (found.result.verdict, message in found.result.message) == ("block", True)
+
+
+def test_remedies_fit_a_mac(monkeypatch):
+    monkeypatch.setattr("platform.system", lambda: "Darwin")
+    monkeypatch.setattr("platform.machine", lambda: "arm64")
+    assert kubectl_fits("", K3S).fix.endswith("/darwin/arm64/kubectl")
+    assert helm_fits("", (3, 0)).fix.endswith(f"helm-{VERSIONS['helm'].has_run}-darwin-arm64.tar.gz")
+    assert "timedatectl" not in same_clock(NOW, "Sat, 10 Jan 2026 08:01:00 GMT").fix
+
+
+@pytest.mark.parametrize(("on_k3s", "verdicts"), [("v1.99.4+k3s1", ["warn"]), ("v1.35.9+k3s1", []), ("", [])])
+def test_plan_with_an_older_kubernetes_than_k3s_is_a_warning(tmp_path, repo, on_k3s, verdicts):
+    examined = replace(examination(tmp_path, repo), _versions={"source": on_k3s})
+    assert [found.result.verdict for found in examined._kubernetes()] == verdicts

@@ -36,6 +36,8 @@ CONDA_PACKAGES = (
     "talosctl=1.12",
     "traefik=3",
 )
+#: Helm 3 waits for other things than Helm 4, and treats definitions differently.
+HELM_3_PACKAGES = ("kubernetes-helm=3",)
 DEBIAN_PACKAGES = (
     "bpftool",
     "busybox-static",
@@ -283,6 +285,7 @@ def _install_libraries(folder: Path) -> None:
 def install_servers() -> None:
     """Installs what the suite `conformance` needs. This does not need root."""
     _install_once(conda_folder(), "Kubernetes, Traefik, helm, restic and talosctl from conda-forge", _install_conda_packages)
+    _install_once(conda_folder(HELM_3_PACKAGES), "Helm 3 from conda-forge", lambda folder: _install_conda_packages(folder, HELM_3_PACKAGES))
     _build("etcd")
 
 

@@ -24,6 +24,7 @@ from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
 
+DEFINITION = "CustomResourceDefinition"
 _ANNOTATIONS = "metadata.annotations."
 
 
@@ -81,7 +82,7 @@ class CopyObject(StepOnTalos):
     def sent_only(self, context: Context) -> Fields:
         """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
         content = self.content(context)
-        if "." not in self.object_kind:
+        if "." not in self.object_kind and self.object_kind != DEFINITION:  # a definition is too large for the journal
             return content
         annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
         return {

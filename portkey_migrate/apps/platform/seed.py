@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject
 from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, rule_of
 from portkey_migrate.core.cluster.context import Context
@@ -64,7 +64,9 @@ class SeedObject(CopyObject):
         return [*super().possible_calls(context), ("get", self._original)]
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        if not rule_of(self.object_kind).is_copied or rule_of(self.object_kind).stopped:
+        """The move of an app copies no definition, because its rollback would delete it. These copies stay."""
+        rule = rule_of(self.object_kind)
+        if rule.stopped or not (rule.is_copied or self.object_kind == DEFINITION):
             raise Blocked(f"{self.object_kind} {self.object} is no setting", why="take it out of `copies`. Workloads and their data move as apps")
         return super().desired(observed, context) if observed.object is None else {}
 

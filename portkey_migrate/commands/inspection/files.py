@@ -21,9 +21,10 @@ from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
 from portkey_migrate.commands.inspection.products import LONGHORN, unusual_names
+from portkey_migrate.commands.inspection.running_versions import kubernetes_for_talos
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
-from portkey_migrate.core.model.versions import PROPOSED_TALOS, VERSIONS
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.plan.secrets import is_secret_key
 from portkey_migrate.core.yaml_writer import decide, entry, value
@@ -117,7 +118,7 @@ def _new_cluster(home: Home) -> Iterator[str]:
     yield entry("pods", PODS, "must differ from K3s; it cannot be changed later")
     yield entry("services", SERVICES)
     yield entry("talos", PROPOSED_TALOS)
-    yield entry("kubernetes", VERSIONS["kubernetes"].proposed)
+    yield entry("kubernetes", *kubernetes_for_talos(home))
     example = f"factory.talos.dev/{schematics.platform_of(home)}-installer/ID:{PROPOSED_TALOS}"
     yield "machines: # what each Talos machine gets; a node can have its own values"
     yield "  " + entry("installer", decide(f"the installer image with the ID of {SCHEMATIC}, such as {example}"))

@@ -13,11 +13,14 @@ from portkey_migrate.commands.inspection.home import Home, describe, gives_addre
 from portkey_migrate.commands.inspection.overrides import overrides_of
 from portkey_migrate.commands.inspection.products import COMPONENTS, LONGHORN, STORAGE, Component, components
 from portkey_migrate.commands.inspection.releases import Release, releases_of
+from portkey_migrate.commands.inspection.running_versions import downgrades
 from portkey_migrate.commands.inspection.settings import Settings
 from portkey_migrate.core.cluster.names import ARGOCD, ROOK_CSI_SECRETS
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.model import Task, flatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.plan.commands import with_overrides
 from portkey_migrate.systems.helm import texts_in
@@ -86,7 +89,7 @@ def planned_tasks(home: Home) -> list[Task]:
     """The tasks that carry releases and settings, as a plan will have them. One with an open decision is left out."""
     found = releases(home)
     settings = Settings(home, found)
-    planned = [Task("", "", copies=tuple(map(str, (*settings.for_charts, *settings.copied))))]
+    planned = [Task("", "", copies=tuple(map(str, (*settings.definitions, *settings.for_charts, *settings.copied))))]
     for release in found:
         overrides = {path: override.value for path, override in overrides_of(release, home).items()}
         if not any(isinstance(value, dict) for value in overrides.values()):
@@ -97,6 +100,10 @@ def planned_tasks(home: Home) -> list[Task]:
 def doubts(home: Home) -> Iterator[str]:
     """What Talos does not get of the platform of K3s, with the consequence."""
     found = releases(home)
+    yield from downgrades(home)
+    yield from filter(None, map(_version_doubt, found))
+    if any(release.component.name == "ingress-nginx" for release in found):  # facts/platform-components#the-end-of-ingress-nginx
+        yield "ingress-nginx gets no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."
     if defaults := [release.name for release in found if release.origin is None and not release.folder and _is_of_the_owner(release, home)]:
         yield (
             f"The Helm values of {', '.join(defaults)} were not found, so Talos gets the defaults. Add your settings to the task as `overrides`. "
@@ -110,6 +117,26 @@ def doubts(home: Home) -> Iterator[str]:
         if release.deployer is not None and value_at(home.source.cluster.get(release.deployer), "spec.postRenderers"):
             yield f"{release.name} is installed without the postRenderers of its HelmRelease."
     yield from Settings(home, found).left_behind()
+
+
+def _version_doubt(release: Release) -> str:
+    """Names an older program or another major version. Any other change is only in the comment of its task."""
+    on_k3s, on_talos = numbers(release.running), numbers(release.program)
+    if not (on_k3s and on_talos) or (on_talos >= on_k3s and on_talos[0] == on_k3s[0]):
+        return ""
+    return (
+        f"{release.name} goes {'back' if on_talos < on_k3s else 'up'} from {release.running} to {release.program}, because `migrate` knows no chart "
+        f"with {release.running}. If there is one, write its version into the task, in place of {release.version}."
+    )
+
+
+def _comment(release: Release) -> str:
+    notes = [release.component.why]
+    if release.workloads and release.program not in ("", release.running):
+        notes.append(f"version {release.program}, because no chart with {release.running or 'the version'} of K3s is known")
+    if release.is_built_by_k3s:
+        notes.append("without its schema, the chart ignores outdated values, as on K3s")
+    return "; ".join(filter(None, notes))
 
 
 def _is_of_the_owner(release: Release, home: Home) -> bool:
@@ -142,8 +169,8 @@ def tasks(home: Home) -> Iterator[Item]:
              "done": [*_KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]},
             "Talos allows Pods to use their node only in a namespace with a label",
         )  # fmt: skip
-    if settings.for_charts:
-        yield Item({"task": "copy-what-charts-name", "copies": [*map(describe, settings.for_charts)]}, "their values name these objects")
+    yield from _copy_task("copy-gateway-api", settings.definitions, "before the charts that need its definitions")
+    yield from _copy_task("copy-what-charts-name", settings.for_charts, "their values name these objects")
     yield from _keys(home, found)
     components_wanted = wanted(home)
     firsts = {release.component.name: release for release in reversed(found) if release.component in components_wanted}
@@ -154,9 +181,8 @@ def tasks(home: Home) -> Iterator[Item]:
     for release in found:
         is_first = release is firsts.get(release.component.name)
         name = release.component.name.removesuffix("-system") if is_first else f"{release.name.replace('.', '-')}-in-{release.namespace}"
-        yield Item({"task": f"install-{name}"[:63].rstrip("-"), **_install(release, home)}, release.component.why)
-    if settings.copied:
-        yield Item({"task": "copy-platform-settings", "copies": [*map(describe, settings.copied)]}, "as K3s has them when the task runs")
+        yield Item({"task": f"install-{name}"[:63].rstrip("-"), **_install(release, home)}, _comment(release))
+    yield from _copy_task("copy-platform-settings", settings.copied, "as K3s has them when the task runs")
     yield from _storage(home)
     for app in home.apps:
         if app.installed:
@@ -171,6 +197,10 @@ def tasks(home: Home) -> Iterator[Item]:
     others += sorted({key.name for key in deployers - {release.deployer for release in found} if key is not None} - known)
     if others:
         yield Item({"task": "other-components-run", "ask": f"K3s also runs {', '.join(others)}. Does Talos have those that your apps need?"})
+
+
+def _copy_task(name: str, keys: list[ObjectKey], comment: str) -> list[Item]:
+    return [Item({"task": name, "copies": [*map(describe, keys)]}, comment)] if keys else []
 
 
 def _install(release: Release, home: Home) -> dict[str, Any]:
@@ -196,7 +226,7 @@ def _install(release: Release, home: Home) -> dict[str, Any]:
     else:
         run, done = [*run, "--wait"], ["helm", "history", release.name, "--namespace", release.namespace, "--kube-context", "{target}"]
     if release.folder and component.definitions:
-        run = [[*_KUBECTL, "apply", "--server-side", "--filename", component.definitions.format(version=release.version)], run]
+        run = [[*_KUBECTL, "apply", "--server-side", "--filename", component.definitions.format(version=release.published_version)], run]
     overrides = overrides_of(release, home)
     return {"run": run, **({"overrides": overrides} if overrides else {}), "done": done}
 
@@ -205,11 +235,13 @@ def _helm(release: Release) -> list[str]:
     if release.folder:
         chart = [f"{{repo}}/{release.folder}", "--dependency-update", "--take-ownership"]
     elif release.repository.startswith("oci://"):
-        chart = [f"{release.repository.rstrip('/')}/{release.chart}", "--version", release.version]
+        chart = [f"{release.repository.rstrip('/')}/{release.chart}", "--version", release.published_version]
     else:
-        chart = [release.chart, "--repo", release.repository, "--version", release.version]
+        chart = [release.chart, "--repo", release.repository, "--version", release.published_version]
     layers = [*(f"{{repo}}/{file}" for file in release.files), *([f"k3s:{release.origin}"] if release.origin else [])]
     options = ["--namespace", release.namespace, "--create-namespace", *(word for layer in layers for word in ("--values", layer))]
+    if release.is_built_by_k3s:  # facts/platform-components#charts-that-k3s-builds
+        options.append("--skip-schema-validation")
     return ["helm", "upgrade", "--install", release.name, *chart, *options, "--kube-context", "{target}"]
 
 

@@ -1,4 +1,7 @@
-"""The values of a chart that differ on Talos, and those about which the operator has to decide. No value of K3s is written, except addresses."""
+"""The values of a chart that differ on Talos, and those about which the operator has to decide.
+
+No value of K3s is written, except addresses and images.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +11,12 @@ from contextlib import suppress
 from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.releases import GITOPS, Release
 from portkey_migrate.core.model import flatten, value_at
+from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.yaml_writer import decide
 from portkey_migrate.systems.helm import address_requests, texts_in
 
@@ -20,7 +25,11 @@ PODS, SERVICES = "10.44.0.0/16", "10.45.0.0/16"
 _NETWORKS = {"10.42.0.0/16": PODS, "10.43.0.0/16": SERVICES}
 _ADDRESS = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2})?(?!\.?\d)")
 _PATH_OF_K3S = re.compile(r"/(?:var/lib|etc)/rancher|/run/k3s|k3s\.io/")
-_FOLDER = re.compile(r"(^|\.)(defaultDataPath|kubeletRootDir|kubeletDir)$")
+_FOLDER = re.compile(r"(^|\.)(kubeletRootDir|kubeletDir)$")
+_LONGHORN_FOLDER = "/var/lib/longhorn"
+#: The published charts of Traefik that refuse any later Traefik than this one (facts/platform-components#charts-that-k3s-builds).
+_NEWEST_TRAEFIK = {"40.0.0": "v3.7.0", "40.0.1": "v3.7.0", "40.1.0": "v3.7.1", "40.2.0": "v3.7.1", "40.3.0": "v3.7.4"}
+_IMAGE = re.compile(r"((?P<registry>[^/]+[.:][^/]+)/)?(?P<repository>[^:@]+):(?P<tag>.+)")
 _MONITORING = re.compile(r"(?i)((service|pod)monitors?|prometheusrules?)\.?(enabled|create)$")
 _DEPLOYS_APPS = re.compile(r"(.*\.)?(extraObjects|additionalApplications)|argocd-apps\.application(set)?s")
 _QUESTIONS = (
@@ -55,6 +64,8 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
     yield from release.component.overrides
+    if release.is_built_by_k3s and release.chart == "traefik":
+        yield from _for_published_traefik(release, home)
     if found := release.ingress_class:
         yield from ((f"controller.{path}", found["metadata"]["name"], "as on K3s") for path in ("ingressClass", "ingressClassResource.name"))
         yield "controller.ingressClassResource.controllerValue", found["spec"]["controller"], "as on K3s"
@@ -65,7 +76,22 @@ def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, s
         yield from ((f"nfs.{field}", export[field], "as on K3s") for field in ("server", "path") if field in export)
 
 
+def _for_published_traefik(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
+    """The values with which the published chart runs the image of K3s. K3s' build has other defaults, and ignores `image.registry`."""
+    limit = _NEWEST_TRAEFIK.get(release.published_version)
+    if limit and numbers(release.running) >= numbers(limit):
+        yield "versionOverride", limit, "only for a check of the published chart, which refuses a later image"
+    image = main_image(home.assignment.pods_of(release.workloads[0])[0])
+    if parts := _IMAGE.fullmatch(image):
+        if parts["registry"] or value_at(release.values, "image.registry"):
+            yield "image.registry", parts["registry"] or "docker.io", "as on K3s"
+        yield from ((f"image.{part}", parts[part], "as on K3s") for part in ("repository", "tag"))
+
+
 def _override(path: str, value: Any, home: Home) -> Override | None:
+    if path.endswith("defaultDataPath") and str(value).rstrip("/") != _LONGHORN_FOLDER:
+        question = "a folder below /var/mnt that your machine configuration gives to Longhorn, or null to put all replicas on the system disk"
+        return Override(decide(question), "K3s has a folder of its own here, which can be another disk")
     if _FOLDER.search(path):
         return Override(None, "Talos has the usual folder")
     if _MONITORING.search(path) and not home.talos_serves("monitoring.coreos.com"):

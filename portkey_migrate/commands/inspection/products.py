@@ -27,6 +27,7 @@ class Component(NamedTuple):
     name: str  # of the product, the Helm release, its namespace and the task
     repository: str = ""  # "": it is installed only if K3s names its repository
     chart: str = ""  # "": as `name`
+    image: str = ""  # the end of the name of the image that tells its version; "": as `name`
     overrides: tuple[tuple[str, Any, str], ...] = ()  # the path, the value and the reason of what Talos needs, whatever K3s has
     without_release: tuple[tuple[str, Any], ...] = ()  # values with which the chart does what the manifests of the product do
     privileged: bool = False  # its Pods use the host, which Talos allows only in a namespace with a label
@@ -51,30 +52,33 @@ _AS_ON_K3S = """
 COMPONENTS = (
     Component("metrics-server", "https://kubernetes-sigs.github.io/metrics-server/",
               overrides=(("args", ["--kubelet-insecure-tls"], "the kubelets of Talos sign their certificates themselves"),)),
-    Component("metallb", "https://metallb.github.io/metallb", privileged=True, why="gives Services an address",
+    Component("metallb", "https://metallb.github.io/metallb", image="controller", privileged=True, why="gives Services an address",
               overrides=(("speaker.ignoreExcludeLB", True, "Talos excludes control planes by a label"),)),
     Component("local-path-provisioner", "https://charts.containeroo.ch", privileged=True,
               overrides=(("nodePathMap", _TALOS_PATHS, "Talos allows to write only below /var"),),
               without_release=(("storageClass.provisionerName", "rancher.io/local-path"), ("storageClass.defaultClass", True))),
     Component("nfs-subdir-external-provisioner", "https://kubernetes-sigs.github.io/nfs-subdir-external-provisioner/", privileged=True),
-    Component("csi-driver-nfs", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts", privileged=True),
-    Component("longhorn", "https://charts.longhorn.io", privileged=True,
+    Component("csi-driver-nfs", "https://raw.githubusercontent.com/kubernetes-csi/csi-driver-nfs/master/charts",
+              image="nfsplugin", privileged=True),
+    Component("longhorn", "https://charts.longhorn.io", image="longhorn-manager", privileged=True,
               why="needs the Talos extensions iscsi-tools and util-linux-tools"),
     Component("snapshot-controller", manifests=(
         "https://github.com/kubernetes-csi/external-snapshotter/client/config/crd?ref={version}",
         "https://github.com/kubernetes-csi/external-snapshotter/deploy/kubernetes/snapshot-controller?ref={version}",
     ), why="snapshots of volumes, which VolSync needs"),
     Component("volsync", "https://backube.github.io/helm-charts/"),
-    Component("cert-manager", "https://charts.jetstack.io", overrides=(("installCRDs", True, "Talos lacks the definitions"),),
+    Component("cert-manager", "https://charts.jetstack.io", image="cert-manager-controller",
+              overrides=(("installCRDs", True, "Talos lacks the definitions"),),
               definitions="https://github.com/cert-manager/cert-manager/releases/download/{version}/cert-manager.crds.yaml"),
     Component("external-secrets", "https://charts.external-secrets.io"),
-    Component("sealed-secrets", "https://bitnami.github.io/sealed-secrets",
+    Component("sealed-secrets", "https://bitnami.github.io/sealed-secrets", image="controller",
               without_release=(("fullnameOverride", "sealed-secrets-controller"),)),
     *map(Component, _AS_ON_K3S.split()),
     Component("traefik", "https://traefik.github.io/charts"),
-    Component("ingress-nginx", "https://kubernetes.github.io/ingress-nginx"),
+    Component("ingress-nginx", "https://kubernetes.github.io/ingress-nginx", image="controller"),
     Component("argocd", "https://argoproj.github.io/argo-helm", "argo-cd", why="without Applications, so it deploys nothing yet"),
-    Component("flux-system", "https://fluxcd-community.github.io/helm-charts", "flux2", why="without a GitRepository, so it deploys nothing yet"),
+    Component("flux-system", "https://fluxcd-community.github.io/helm-charts", "flux2", image="controller",
+              why="without a GitRepository, so it deploys nothing yet"),
 )  # fmt: skip
 
 

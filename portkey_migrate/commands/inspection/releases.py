@@ -14,6 +14,7 @@ from portkey_migrate.apps.assignment.objects import Object, labels_of
 from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import Component, component_of
+from portkey_migrate.commands.inspection.running_versions import chart_for, running_version
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.helm import RELEASE, merged, texts_in
@@ -33,7 +34,7 @@ class Release:
     namespace: str
     chart: str
     repository: str
-    version: str
+    version: str  # K3s names its build of a chart `34.2.1+up34.2.0`, and Flux can add a digest after `+`
     workloads: Sequence[ObjectKey] = ()  # on K3s
     deployer: ObjectKey | None = None  # the Helm release or the Application that has its objects on K3s
     origin: ObjectKey | None = None  # where K3s has its values
@@ -41,6 +42,16 @@ class Release:
     files: Sequence[str] = ()  # of the Git checkout, with values
     values: Mapping[str, Any] = field(default_factory=dict, repr=False)  # they can be secret
     ingress_class: Object | None = None  # which a controller without values has on K3s
+    running: str = ""  # the version of its program on K3s; "": unknown
+    program: str = ""  # the version of its program on Talos; "": Talos gets the chart that K3s has
+
+    @property
+    def is_built_by_k3s(self) -> bool:
+        return "+up" in self.version
+
+    @property
+    def published_version(self) -> str:
+        return self.version.partition("+up")[2] or self.version.partition("+")[0]
 
     @property
     def has_usual_chart(self) -> bool:
@@ -69,9 +80,12 @@ def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> 
     """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
     chart = component.chart or component.name
     namespace = next((key.namespace for key in workloads if key.namespace != "kube-system" or chart == "sealed-secrets"), component.name)
-    version, folder = _version_in_labels(chart, workloads, home) or component.versions.proposed, home.charts.get(chart, "")
+    labelled, folder = _version_in_labels(chart, workloads, home), home.charts.get(chart, "")
+    running = running_version(component, (home.assignment.objects[key] for key in workloads))
+    version, program = (labelled, "") if labelled else chart_for(component, running)
     values = home.values_in_git(f"{folder}/values.yaml") if folder else None
     release = Release(component, component.name, namespace, chart, component.repository, version, workloads, folder=folder, values=values or {})
+    release = replace(release, running=running, program="" if folder else program)
     config = ObjectKey("HelmChartConfig", "kube-system", chart)
     if not folder and config in home.source.cluster and (read := home.values_on_k3s(config)):
         return replace(release, namespace=config.namespace, origin=config, values=read.values)
@@ -98,14 +112,14 @@ def _as_on_k3s(component: Component, deployer: ObjectKey, workloads: Sequence[Ob
         read = ChartValues(value_at(installer, "spec.values") or {}, chart.get("chart", usual.chart), chart.get("version", usual.version))
     if read is None:
         return
-    release = replace(usual, name=origin.name, namespace=workloads[0].namespace, deployer=deployer, origin=origin, values=read.values)
+    release = replace(usual, name=origin.name, namespace=workloads[0].namespace, deployer=deployer, origin=origin, values=read.values, program="")
     repository = _repository(deployer, installer, home)
     if deployer.kind == "Application":
         yield from _of_application(release, chart_source(installer), home)
     elif usual.folder and deployer.kind == RELEASE and read.chart == value_at(home.values_in_git(f"{usual.folder}/Chart.yaml"), "name"):
         yield replace(release, values=merged(usual.values, read.values))
     elif repository or (usual.repository and read.chart == usual.chart):
-        yield replace(release, chart=read.chart, repository=repository or usual.repository, version=_published(read.version), folder="")
+        yield replace(release, chart=read.chart, repository=repository or usual.repository, version=read.version, folder="")
 
 
 def _of_application(release: Release, source: Object, home: Home) -> Iterator[Release]:
@@ -138,11 +152,6 @@ def _repository(key: ObjectKey, installer: Object, home: Home) -> str:
 
 
 def _version_in_labels(chart: str, workloads: Sequence[ObjectKey], home: Home) -> str:
+    """The version of a chart in the labels of its workloads, which have `_` in place of `+`."""
     labels = (labels_of(home.assignment.objects[key]).get("helm.sh/chart", "") for key in workloads)
-    return next((_published(found[1]) for label in labels if (found := re.fullmatch(rf"{re.escape(chart)}-(v?\d.*)", label))), "")
-
-
-def _published(version: str) -> str:
-    """K3s names its build of a chart `34.2.1+up34.2.0`, and Flux can add a digest after `+`. A label has `_` in place of `+`."""
-    own, _, build = version.replace("_", "+").partition("+")
-    return build.removeprefix("up") if build.startswith("up") else own
+    return next((found[1].replace("_", "+") for label in labels if (found := re.fullmatch(rf"{re.escape(chart)}-(v?\d.*)", label))), "")

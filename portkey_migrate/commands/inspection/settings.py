@@ -8,12 +8,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import labels_of, short_kind
+from portkey_migrate.apps.network.routes import GATEWAY_API
+from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import in_order
 from portkey_migrate.apps.platform.seed import CUSTOM_DNS
 from portkey_migrate.commands.inspection.home import Home, describe
 from portkey_migrate.commands.inspection.overrides import traces_of_k3s
 from portkey_migrate.commands.inspection.releases import Release
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.text import listed
@@ -53,17 +55,30 @@ _NO_SETTING = re.compile(
     r"|(Cilium(Node|Identity|Endpoint|L2|LoadBalancer)\w*|IPAddressPool|L2Advertisement|\w+(Status|State|Report|Content)|NodeFeature)\..*"
     r"|(ExternalSecret|SealedSecret)\..*"
 )
+#: In the path of a value, or in an argument, with which a chart needs the definitions of the Gateway API.
+_GATEWAY_SWITCH = re.compile(r"(?i)gateway-?api|kubernetesGateway")
 _NEEDED = ("Secret", "ConfigMap", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 _MAKERS = ("ExternalSecret", "SealedSecret", "Certificate", "Issuer", "SecretStore")
 
 
+def _gateway_definitions(home: Home, releases: Sequence[Release]) -> list[ObjectKey]:
+    """The definitions of the Gateway API, if Talos lacks them and something uses them. K3s also has them if nothing does."""
+    values = (item for release in releases for item in flatten(release.values).items())
+    is_switched_on = any(value and _GATEWAY_SWITCH.search(f"{path} {value}") for path, value in values)
+    has_objects = any(group_and_kind(kind)[0] == GATEWAY_API for kind in home.source.objects)
+    if home.talos_serves(GATEWAY_API) or not (is_switched_on or has_objects):
+        return []
+    return sorted(key for key in home.assignment.index.of_kind(DEFINITION) if key.name.endswith((f".{GATEWAY_API}", ".gateway.networking.x-k8s.io")))
+
+
 class Settings:
-    """The settings that Talos lacks. `for_charts` has to be there before the releases, and `copied` needs them."""
+    """The settings that Talos lacks. `definitions` and `for_charts` have to be there before the releases, and `copied` needs them."""
 
     def __init__(self, home: Home, releases: Sequence[Release]) -> None:
         self._home, self._assignment = home, home.assignment
         self._products = {release.component.name for release in releases}
         self._deployers = {release.deployer for release in releases} - {None}
+        self.definitions = _gateway_definitions(home, releases)
         kinds = ("Secret", "ConfigMap", "StorageClass", "PriorityClass")
         named = {key for release in releases if release.origin for key in self._named_in(release.values, [release.namespace], kinds)}
         self.for_charts = sorted(key for key in named if self._is_missing(key) and (key.kind != "StorageClass" or self._can_copy(key)))
@@ -114,6 +129,7 @@ class Settings:
             return False
         product, kinds, _ = _COPIED.get(group, ("", "", ""))
         is_served = kind == "StorageClass" or product in self._products or self._home.talos_serves(group)
+        is_served = is_served or (group == GATEWAY_API and bool(self.definitions) and "traefik" in self._products)
         return group in _COPIED and kind in (*kinds.split(), *_MAKERS) and is_served
 
     def _has_storage_for(self, storage_class: dict[str, Any]) -> bool:

@@ -10,7 +10,7 @@ from portkey_migrate.core.model.plan import Node, Plan
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 
 #: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
-_KUBERNETES: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
+KUBERNETES_OF_TALOS: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
 _DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
 
 
@@ -27,7 +27,7 @@ def taken_over_address(plan: Plan) -> str:
 
 def version_problems(plan: Plan, node: Node) -> Iterator[str]:
     talos, kubernetes = plan.target.facts.get("talos", ""), plan.target.facts.get("kubernetes", "")
-    accepted = _KUBERNETES.get(minor(talos))
+    accepted = KUBERNETES_OF_TALOS.get(minor(talos))
     if accepted and minor(kubernetes) and not (1, accepted[0]) <= minor(kubernetes) <= (1, accepted[1]):
         yield f"Talos {talos} runs Kubernetes 1.{accepted[0]} to 1.{accepted[1]}, not {kubernetes}"
     tag = _installer_tag(node)

@@ -26,12 +26,12 @@ _OPTIONS: dict[str, dict[str, str]] = {
     "upgrade": {
         "install": FLAG, "repo": VALUE, "version": VALUE, "values": VALUE, "set": VALUE, "set-string": VALUE, "set-json": VALUE, "wait": FLAG,
         "timeout": VALUE, "create-namespace": FLAG, "atomic": FLAG, "take-ownership": FLAG, "dependency-update": FLAG, "dry-run": FLAG,
-        "reset-values": FLAG, "reuse-values": FLAG, "skip-crds": FLAG, "output": VALUE,
+        "reset-values": FLAG, "reuse-values": FLAG, "skip-crds": FLAG, "skip-schema-validation": FLAG, "output": VALUE,
     },
     "pull": {"repo": VALUE, "version": VALUE, "destination": VALUE},
     "template": {
         "values": VALUE, "set": VALUE, "set-string": VALUE, "set-json": VALUE, "dependency-update": FLAG, "kube-version": VALUE,
-        "api-versions": VALUE,
+        "api-versions": VALUE, "skip-schema-validation": FLAG,
     },
     "history": {"output": VALUE, "max": VALUE},
     "status": {"output": VALUE},

@@ -82,6 +82,7 @@ def test_git_gets_no_release_whose_address_would_return_from_a_reference():
         ({"logs": "/var/lib/rancher/hunter2"}, "it names /var/lib/rancher of K3s"),
         ({"nodeSelector": {"kubernetes.io/hostname": "n1"}}, "it names n1 of K3s"),
         ({"defaultSettings": {"backupTarget": "s3://hunter2@home/"}}, "both clusters would write"),
+        ({"defaultSettings": {"defaultDataPath": "/mnt/hunter2"}}, "all replicas on the system disk"),
         ({"sidecars": [{"image": "cloudflare/cloudflared"}]}, "it would open a second tunnel"),
     ],
 )
@@ -98,6 +99,36 @@ def test_traefik_of_k3s_is_installed_from_the_chart_that_k3s_has_built_on(plan_o
     chart = manifest("HelmChart.helm.cattle.io/kube-system/traefik", {"chart": "https://%{KUBERNETES_API}%/static/charts/traefik.tgz"})
     found = installation(plan_of(home_with([traefik, chart], {"traefik": ChartValues({}, "traefik", "37.1.1+up37.1.0")})), "traefik")
     assert (found.version, str(found.origin)) == ("37.1.0", "release/kube-system/traefik")
+
+
+@pytest.mark.parametrize(
+    ("chart", "image", "overrides"),
+    [
+        ("40.1.4+up40.1.0", "rancher/traefik:3.7.12", {"versionOverride": "v3.7.1"}),
+        ("40.1.4+up40.1.0", "rancher/traefik:3.6.1", {"image.tag": "3.6.1"}),
+        ("41.4.1+up41.4.0", "mirror.example:5000/rancher/traefik:3.7.12", {"image.registry": "mirror.example:5000"}),
+        ("40.1.0+0a1b2c", "rancher/traefik:3.7.12", {}),
+    ],
+)
+def test_published_chart_does_what_the_build_of_k3s_does(plan_of, chart, image, overrides):
+    traefik = workload("Deployment/kube-system/traefik", image=image, **of_release("kube-system", "traefik"))
+    values = ChartValues({"image": {"repository": "rancher/traefik", "tag": "3.7.12"}}, "traefik", chart)
+    found = installation(plan_of(home_with([traefik], {"traefik": values})), "traefik")
+    assert (found.overrides, ("--skip-schema-validation",) in found.options) == (overrides, "+up" in chart)
+
+
+@pytest.mark.parametrize(
+    ("values", "objects", "copied"),
+    [
+        ({"providers": {"kubernetesGateway": {"enabled": False}}}, [], set()),
+        ({"extraArgs": ["--enable-gateway-api"]}, [], {"CustomResourceDefinition"}),
+        ({}, [manifest("Gateway.gateway.networking.k8s.io/edge/own")], {"CustomResourceDefinition", "Gateway.gateway.networking.k8s.io"}),
+    ],
+)
+def test_gateway_api_is_copied_if_something_uses_it(plan_of, values, objects, copied):
+    plan = plan_of(traefik_with(values, manifest("CustomResourceDefinition//gateways.gateway.networking.k8s.io"), *objects))
+    assert {key.kind for key in carried_settings(plan.tasks.values())} == copied
+    assert ("task/copy-gateway-api" in plan.subjects()[: plan.subjects().index("task/install-metrics-server")]) == bool(copied)
 
 
 def test_each_release_is_installed_unless_it_acts_outside_or_its_repository_has_a_login(plan_of):

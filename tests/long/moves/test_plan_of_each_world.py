@@ -4,7 +4,7 @@ import pytest
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.support.homes import answer
+from tests.support.homes import ANSWERS, answer
 from tests.support.lab_operator import lab_operator
 
 pytestmark = [pytest.mark.world("fork", "subprocess", "sleep"), pytest.mark.timeout(3600)]  # 29 apps on a busy computer pass the usual limit
@@ -18,9 +18,9 @@ def plan(world, strategy, tmp_path):
         result = operator.run_command("init", "--strategy", strategy)
         assert result.code == 0, result
     answer(folder)
-    if world == "solo":  # the answers are for the network of portkey
+    if world == "solo":  # the answers are for the network and a machine of portkey
         settings = folder / "phases" / "migration.yaml"
-        settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1."))
+        settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1.").replace(ANSWERS["MAC address"], "bc:24:11:6b:5f:35"))
     return folder
 
 

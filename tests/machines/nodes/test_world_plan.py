@@ -40,3 +40,11 @@ def test_plan_without_a_task_that_a_later_one_needs_is_refused(repo: Path, tmp_p
         with pytest.raises(PlanInvalid) as caught:
             session.load_plan(home)
         assert f"task/{name}" in caught.value.why
+
+
+def test_usb_device_is_left_out_with_the_machine_that_gets_it(tmp_path):
+    (tmp_path / "home" / "phases").mkdir(parents=True)
+    (tmp_path / "home" / "phases" / "apps.yaml").write_text("apps: {radio: {method: handover, usb: {node: metal1, mapping: zigbee}}}")
+    for node, is_kept in (("metal1", False), ("metal2", True)):
+        plan = subjects.write_world_plan(tmp_path / "home", tmp_path / node, ["radio"], [f"node/{node}"])
+        assert ("zigbee" in (plan / "phases" / "apps.yaml").read_text()) == is_kept

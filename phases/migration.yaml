@@ -21,11 +21,11 @@ target:
   takes-over-vip: 192.168.0.100 # `migrate finish` adds the address of K3s to the control planes
   pods: 10.44.0.0/16 # must differ from K3s; it cannot be changed after the bootstrap
   services: 10.43.0.0/16
-  talos: v1.12.11
+  talos: v1.14.1
   kubernetes: v1.35.0
   machines: # what each Talos machine gets; a node can have its own values
-    iso: local:iso/talos-v1.12.11-nocloud-amd64.iso
-    installer: factory.talos.dev/nocloud-installer/4b3cd373a192c8469e859b7a0cfbed3ecc3577c4a2d346a37b0aeff9cd17cdb0:v1.12.11 # with i915 and iscsi-tools
+    iso: local:iso/talos-v1.14.1-nocloud-amd64.iso
+    installer: factory.talos.dev/nocloud-installer/4b3cd373a192c8469e859b7a0cfbed3ecc3577c4a2d346a37b0aeff9cd17cdb0:v1.14.1 # with i915 and iscsi-tools
     storage: local-lvm
     disk: 50 # GiB
     gateway: 192.168.0.1
@@ -57,7 +57,7 @@ nodes:
 # Open questions about this cluster. `migrate lint` repeats each one until you have checked it and deleted its line.
 doubts:
   - "memory of the VMs: check that metal0 has 44000 MB, metal1 and metal2 have 27000 MB"
-  - "versions: this plan has Talos v1.12.11 and Kubernetes v1.35.0; check that you want these"
+  - "versions: this plan has Talos v1.14.1 and Kubernetes v1.35.0; check that you want these"
   - "control-plane address: K3s has 192.168.0.100, so this plan uses 192.168.0.99 for the target"
   - "size of vaultwarden's volume: Git says 1Gi; check whether it has 5Gi"
   - "backups: no retain is set, so restic keeps only one snapshot"

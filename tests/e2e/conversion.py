@@ -77,7 +77,7 @@ class Conversion:
         change = Change(step.ref(self.context), None if step is not self.step else {}, {}, loads(dumps(step.sent_only(self.context))))
         self.context.systems["talos"].send(change, Observation(None), "1.1#1")
 
-    def _runs_from_its_disk(self):
+    def runs_from_its_disk(self):
         """A machine that is starting can answer one question and miss the next. The engine then asks again too."""
         with suppress(Unreachable):
             return self.check("talos-runs-from-its-disk").passes
@@ -86,4 +86,4 @@ class Conversion:
         for step in (MakeSecrets(), self.step):
             assert [result.message for result in map(self.check, step.required_checks) if not result.passes] == []
             self.send(step)
-        wait_for("Talos on its disk", self._runs_from_its_disk)
+        wait_for("Talos on its disk", self.runs_from_its_disk)

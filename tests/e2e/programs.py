@@ -27,6 +27,8 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "portke
 
 KUBERNETES = "1.34.3"
 CILIUM = re.findall(r"github.com/cilium/cilium v(\S+)", (HERE / "go/cilium/go.mod").read_text())[0]
+#: Containers run the Talos that `migrate init` proposes. The virtual machine and conda-forge's talosctl have that of earlier plans.
+TALOS, EARLIER_TALOS = (re.findall(r"siderolabs/talos (v\S+)", (HERE / "go" / name / "go.mod").read_text())[0] for name in ("talos", "talos-vm"))
 CONDA_PACKAGES = (
     f"kubernetes-server={KUBERNETES}",
     f"kubernetes-client={KUBERNETES}",
@@ -96,8 +98,10 @@ SHARED_MODULES = {
     "machined": ("talos", "github.com/siderolabs/talos/internal/app/machined"),
     "metallb-controller": ("metallb", "go.universe.tf/metallb/controller"),
     "metallb-speaker": ("metallb", "go.universe.tf/metallb/speaker"),
-    "talos-init": ("talos", "github.com/siderolabs/talos/internal/app/init"),
-    "talos-installer": ("talos", "github.com/siderolabs/talos/cmd/installer"),
+    "talos-init": ("talos-vm", "github.com/siderolabs/talos/internal/app/init"),
+    "talos-installer": ("talos-vm", "github.com/siderolabs/talos/cmd/installer"),
+    "talos-machined": ("talos-vm", "github.com/siderolabs/talos/internal/app/machined"),
+    "talosctl": ("talos", "github.com/siderolabs/talos/cmd/talosctl"),
 }
 #: Optimising the largest modules would take longer than it saves in the tests. The tags are those of each project's Makefile.
 UNOPTIMISED = "-gcflags=all=-N -l -dwarf=false"
@@ -108,9 +112,10 @@ BUILD_FLAGS = {
     "kustomize-controller": (UNOPTIMISED,),
     "metallb": (UNOPTIMISED,),
     "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
+    "talos-vm": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
 }
 #: These take longer to build than a sample takes to run, so no sample has a test of them.
-IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "metallb-controller", "metallb-speaker", "talos-init", "talos-installer")
+IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "metallb-controller", "metallb-speaker", "talos-init", "talos-installer", "talos-machined")
 #: The module of a program, and those of its files and folders that are installed beside the program, by the names that they get there.
 RELEASES = {
     "cilium-agent": (
@@ -175,6 +180,11 @@ def find(name: str) -> Path:
     if not os.access(path, os.X_OK):
         raise Missing(f"{name} is not installed in {CACHE}. `make e2e` installs it.")
     return path
+
+
+def earlier_talosctl() -> Path:
+    """The talosctl for `EARLIER_TALOS`."""
+    return conda_folder() / "bin/talosctl"
 
 
 def find_servers() -> dict[str, Path]:

@@ -7,15 +7,19 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.machines.talos.steps import MakeSecrets
 from portkey_migrate.moves import registry
-from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.systems.talos import existing_volumes, network
+from portkey_migrate.systems.talos.configuration import Setup, installer_of
+from portkey_migrate.systems.talos.install_disk import own_install
 from tests.e2e import programs
 from tests.machines.talos.conftest import Home
 
 pytestmark = pytest.mark.world("subprocess")
+EARLIER = "v1.12.3"  # its talosctl is a later release of 1.12
 
 
 def run(argv, timeout, stdin=""):
@@ -23,11 +27,19 @@ def run(argv, timeout, stdin=""):
     return CommandResult(ran.returncode, ran.stdout, ran.stderr)
 
 
+@pytest.fixture(params=[PROPOSED_TALOS, EARLIER])
+def version(request):
+    return request.param
+
+
 @pytest.fixture
-def operator(tmp_path, monkeypatch):
-    """The plan has Talos v1.12.3, and talosctl is a later release of 1.12."""
-    monkeypatch.setenv("PATH", str(programs.find("talosctl").parent), prepend=":")
+def operator(tmp_path, monkeypatch, version):
+    """The plan has this version of Talos and no installer."""
+    talosctl = programs.earlier_talosctl() if version == EARLIER else programs.find("talosctl")
+    monkeypatch.setenv("PATH", str(talosctl.parent), prepend=":")
     out = Home(tmp_path)
+    nodes = {name: replace(node, machine=replace(node.machine, installer="")) for name, node in out.plan.nodes.items()}
+    out.plan = replace(out.plan, nodes=nodes, target=replace(out.plan.target, facts={**out.plan.target.facts, "talos": version}))
     out.talosctl = run
     out.systems["talos"] = out.new_talos()
     return out
@@ -50,9 +62,32 @@ def generated(operator, **changes):
     return {document.get("kind", "machine"): document for document in yaml.safe_load_all(text)}
 
 
-def test_later_talosctl_installs_the_version_of_the_plan(operator):
-    assert validated(operator).verdict == "ok"
-    assert generated(operator, installer="")["machine"]["machine"]["install"]["image"] == "ghcr.io/siderolabs/installer:v1.12.3"
+def give_own_configuration(operator):
+    """Gives metal2 what talosctl generates by default, and returns that file."""
+    own = run(["talosctl", "gen", "config", "own", "https://192.168.0.99:6443", "--output-types", "controlplane", "--output", "-"], 60)
+    (operator.folder / "own.yaml").write_text(own.stdout)
+    operator.plan.nodes["metal2"] = replace(operator.plan.nodes["metal2"], config="own.yaml")
+    return operator.folder / "own.yaml"
+
+
+def test_control_planes_and_workers_are_valid(operator):
+    assert registry.check_by_id("talos-configuration-is-valid").run(operator.context()).message == "valid for metal1, metal2, metal3"
+
+
+def test_default_installer_is_that_of_talosctl_in_the_version_of_the_plan(operator, version):
+    image = generated(operator)["machine"]["machine"]["install"]["image"]
+    give_own_configuration(operator)
+    repository = installer_of(operator.plan.nodes["metal2"], operator.plan).image.partition(":")[0]
+    assert image == f"{repository.replace('/metal-', '/nocloud-')}:{version}"  # metal2 is a VM
+
+
+def test_own_configuration_names_its_disk_and_takes_an_address_and_a_data_disk(operator, version):
+    file = give_own_configuration(operator)
+    assert own_install(operator.plan.nodes["metal2"], operator.plan.home)["disk"] == "/dev/sda"
+    address = network.virtual_address_patch("192.168.0.100", "eth0", [*yaml.safe_load_all(file.read_text())])
+    disk = existing_volumes.patch("7d1f3c52-9a0e-4b6d-8c27-5e4a1b90f3db", version, mounted=True)
+    patched = run(["talosctl", "machineconfig", "patch", file, "--patch", address, "--patch", disk, "--output", file], 60)
+    assert (patched.stderr, validated(operator).message) == ("", "valid for metal2")
 
 
 @pytest.mark.parametrize("role", ["controlplane", "worker"])
@@ -81,7 +116,7 @@ def test_folders_that_a_patch_defines_are_left_to_it(operator):
         ({"machine": {"network": {"hostname": "attic"}}}, "metal2: static hostname is already set in v1alpha1 config"),
         ([{"op": "add", "path": "/machine/type", "value": "worker"}], "JSON6902 patches are not supported"),
         ({"machine": {"tokn": "canary", "install": {"disc": "canary"}}}, "during decoding: machine.install.disc, machine.tokn"),
-        ({"machine": {"install": {"wipe": "canary"}}}, "cannot unmarshal !!str … into bool"),
+        ({"machine": {"install": {"wipe": "canary"}}}, "!!str … into bool"),
     ],
 )
 def test_refused_patch_is_explained_without_its_values(operator, document, reason):
@@ -90,6 +125,7 @@ def test_refused_patch_is_explained_without_its_values(operator, document, reaso
     assert (result.verdict, reason in result.message, "canary" in result.message) == ("block", True, False), result.message
 
 
+@pytest.mark.parametrize("version", [EARLIER])
 def test_versions_that_talos_would_refuse_after_the_drain_are_refused_before(operator):
     node = operator.plan.nodes["metal2"]
     operator.plan.nodes["metal2"] = replace(node, machine=replace(node.machine, installer="factory.talos.dev/nocloud-installer/abc:v1.11.5"))
@@ -112,9 +148,7 @@ def test_own_configuration_needs_its_secrets(operator):
     def secrets_fit():
         return registry.check_by_id("talos-secrets-fit").run(operator.context("metal2"))
 
-    own = run(["talosctl", "gen", "config", "own", "https://192.168.0.99:6443", "--output-types", "controlplane", "--output", "-"], 60)
-    (operator.folder / "own.yaml").write_text(own.stdout)
-    operator.plan.nodes["metal2"] = replace(operator.plan.nodes["metal2"], config="own.yaml")
+    give_own_configuration(operator)
     assert secrets_fit().message.startswith("`migrate` lacks the secrets of your own machine configuration own.yaml")
     operator.run(MakeSecrets())
     assert (secrets_fit().verdict, secrets_fit().message.partition(" than ")[0]) == ("block", "own.yaml was made from other secrets")

@@ -13,6 +13,7 @@ from portkey_migrate.core.items import Confirm, Question
 from portkey_migrate.core.model import Change, MachineSettings, Observation, Ref
 from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
 from portkey_migrate.machines.talos.steps import MakeSecrets
+from portkey_migrate.systems.talos import existing_volumes
 from tests.e2e import programs
 from tests.e2e.conversion import FACTS, PI_HOLE, Conversion, K3s, connect_talos
 from tests.e2e.site import hardware
@@ -184,6 +185,38 @@ def test_running_machine_gets_a_second_virtual_address(conversion, talos, machin
     run(programs.find("talosctl"), "validate", "--config", "/dev/stdin", "--mode", "metal", input=running)
 
 
+def test_apps_can_run_programs_from_the_volumes_of_local_path(conversion, machine):
+    move = conversion()
+    move.start_iso()
+    move.install()
+    read = move.context.systems["talos"].command(machine.address, ["read", "/proc/mounts"])
+    mounts = wait_for("the volume", lambda: [line for line in run(*read).splitlines() if " /var/mnt/local-path-provisioner " in line])
+    assert "noexec" not in mounts[-1]
+
+
+def test_machine_in_the_new_form_of_the_configuration_gets_an_address_and_a_data_disk(conversion, talos, machine, tmp_path):
+    """The owner has made this cluster with the defaults of talosctl."""
+    move = conversion()
+    move.start_iso()
+    move.send(MakeSecrets())
+    system, link = move.context.systems["talos"], {"kind": "LinkConfig", "name": "eth0", "addresses": [{"address": f"{machine.address}/24"}]}
+    options = ("--with-secrets", tmp_path / "private/secrets.yaml", "--config-patch", yaml.safe_dump({"apiVersion": "v1alpha1", **link}))
+    own = run(talos.talosctl, "gen", "config", "own", f"https://{machine.address}:6443", *options, "--output-types", "controlplane", "--output", "-")
+    run(talos.talosctl, "apply-config", "--insecure", "--nodes", machine.address, "--file", "/dev/stdin", input=own)
+    wait_for("Talos on its disk", move.runs_from_its_disk)
+
+    assert system.try_virtual_address(machine.address, "192.168.1.100") == ""
+    address = TakeOverK3sAddress(machine.address, "192.168.1.100").ref(move.context)
+    disk = Ref("talos", existing_volumes.EXISTING_VOLUME, machine.address, "7d1f3c52-9a0e-4b6d-8c27-5e4a1b90f3db")
+    for ref in (address, disk):
+        system.send(Change(ref, None, {}), Observation(None), "1.1#1")
+    running = {document.get("kind"): document for document in system.running_configuration(machine.address)}
+    assert "192.168.1.100" in running["KubeAPIServerConfig"]["certExtraSANs"]
+    assert (running["ExistingVolumeConfig"]["mount"], system.is_mounted(machine.address, disk.name)) == ({"secure": False}, False)
+    system.send(Change(disk, {}, None), Observation({}), "1.1#2")
+    assert [system.read(ref).object is not None for ref in (address, disk)] == [True, False]
+
+
 def test_machine_that_cannot_be_read_blocks(conversion, k3s_host):
     k3s_host.stop()
     result = conversion().check("disk-for-talos-is-certain")
@@ -212,9 +245,9 @@ def test_a_control_plane_waits_for_its_bootstrap_and_takes_only_one(conversion, 
 
 
 def test_a_kubernetes_that_talos_does_not_support_is_refused_and_nothing_is_erased(conversion, talos):
-    move = conversion({"kubernetes": "v1.36.0"})
+    move = conversion({"kubernetes": "v1.38.0"})
     move.start_iso()
-    with pytest.raises(SendRefused, match="runtime configuration validation failed"):
+    with pytest.raises(SendRefused, match=r"desc = kubelet image is not valid: version of Kubernetes 1\.38\.0 is too new"):
         move.send(move.step)
     assert (move.stage(), talos.system_disk) == ("maintenance", None)
 

@@ -14,9 +14,9 @@ from portkey_migrate.systems.talos import existing_volumes
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.talosctl import parse_resources, parse_table
 from tests.e2e.conversion import FACTS, Conversion, connect_talos
-from tests.e2e.site import hardware, talos_root
+from tests.e2e.programs import EARLIER_TALOS
+from tests.e2e.site import hardware
 from tests.e2e.site.network import COMPUTER
-from tests.e2e.site.talos_root import VERSION
 from tests.e2e.vm import initramfs, installer
 from tests.e2e.vm.drives import OWNER, Drive
 from tests.e2e.vm.machine import PATIENCE, VirtualMachine
@@ -25,7 +25,7 @@ from tests.e2e.vm.router import Router
 #: It has the size and the model of the K3s disk, and no WWID.
 EMPTY_DISK = hardware.Disk("sdb", "S200")
 STORAGE_ADDRESS = "10.10.0.30/24"
-INSTALLER = f"registry.home.arpa/{installer.NAME}:{talos_root.VERSION}"
+INSTALLER = f"registry.home.arpa/{installer.NAME}:{EARLIER_TALOS}"
 MIRROR = f'{{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: registry.home.arpa, endpoints: [{{url: "http://{COMPUTER}:5000"}}]}}\n'
 
 
@@ -77,7 +77,7 @@ def test_talos_is_installed_on_the_chosen_disk_and_the_other_is_unchanged(vm, k3
     checksums = {serial: drive.checksum() for serial, drive in vm.drives.items()}
     (tmp_path / "mirror.yaml").write_text(MIRROR)
     settings = MachineSettings(installer=INSTALLER, nameserver=COMPUTER, patches=("mirror.yaml",))
-    move = Conversion(k3s_host, vm, tmp_path, install_disk="/dev/sdb", machine=settings)
+    move = Conversion(k3s_host, vm, tmp_path, {"talos": EARLIER_TALOS}, install_disk="/dev/sdb", machine=settings)
 
     move.start_iso(sda="sdb", sdb="sda")
     without_time = move.check("talos-gets-the-time")
@@ -117,7 +117,19 @@ class RunningTalos:
     def __init__(self, vm, folder, documents):
         (folder / "patch.yaml").write_text("\n---\n".join(map(json.dumps, [WITHOUT_INTERNET, *documents])))
         node = Node(vm.machine.name, 0, "controlplane", machine=MachineSettings(installer=INSTALLER, nameserver=COMPUTER, patches=("patch.yaml",)))
-        plan = Plan("home", "UTC", Cluster("k3s"), Cluster("talos", facts=FACTS), {node.name: node}, {}, {}, (), {}, "", str(folder))
+        plan = Plan(
+            "home",
+            "UTC",
+            Cluster("k3s"),
+            Cluster("talos", facts={**FACTS, "talos": EARLIER_TALOS}),
+            {node.name: node},
+            {},
+            {},
+            (),
+            {},
+            "",
+            str(folder),
+        )
         self._vm, self._talos, address = vm, connect_talos(vm, plan, folder), vm.machine.address
         self._talos.send(Change(Ref("talos", "Secrets", "", plan.name), None, {}), Observation(None), "1.1#1")
         setup = Setup.of(node, plan, address=f"{address}/24", mac=vm.machine.mac, disk="/dev/sda")
@@ -164,7 +176,7 @@ def test_talos_mounts_a_data_disk_by_its_uuid_and_leaves_another_alone(vm, tmp_p
     vm.drives["S200"].fill_with_xfs(STAYS, film)
     carried, other = usb_drive("U1", CARRIED, film), usb_drive("U2", OTHER, film)
     checksum = other.checksum()
-    talos = RunningTalos(vm, tmp_path, [existing_volumes.document(uuid, VERSION) for uuid in (STAYS, CARRIED)])
+    talos = RunningTalos(vm, tmp_path, [existing_volumes.document(uuid, EARLIER_TALOS) for uuid in (STAYS, CARRIED)])
 
     def assert_same_film(uuid):
         vm.wait_for(f"the mount of {uuid}", lambda: talos.mounts(uuid))

@@ -150,7 +150,7 @@ def questions(home: Home) -> Iterator[Item]:
     if "local-path-provisioner" in names and not home.converts_machines:
         question = (
             "Does the machine configuration of each Talos node have a UserVolumeConfig with `name: local-path-provisioner`, for example with "
-            "`volumeType: directory`?"
+            "`volumeType: directory`? From Talos 1.14 on, apps can run programs from it only if its `mount.secure` is false."
         )
         yield Item({"task": "local-path-has-its-volume", "ask": question}, "Talos lets Pods write below /var/mnt only in such a volume")
     if LONGHORN in names:

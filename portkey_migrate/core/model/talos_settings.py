@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface, ip_network
 
 from portkey_migrate.core.model.plan import Node, Plan
-from portkey_migrate.core.model.versions import PROPOSED_TALOS
 
 #: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
 KUBERNETES_OF_TALOS: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
@@ -40,7 +39,7 @@ def version_warning(plan: Plan, node: Node) -> str:
     version = _installer_tag(node) or plan.target.facts.get("talos", "")
     if node.config or not re.match(r"v?1\.12\.[0-4]\b", version):
         return ""
-    return f"Talos {version} unmounts the volumes of local-path when the kubelet restarts; use {PROPOSED_TALOS} in `talos` and `installer`"
+    return f"Talos {version} unmounts the volumes of local-path when the kubelet restarts; use v1.12.11 in `talos` and `installer`"
 
 
 def _installer_tag(node: Node) -> str:

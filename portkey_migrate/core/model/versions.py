@@ -18,7 +18,7 @@ class Versions(NamedTuple):
 DATE = "2026-12-29"
 #: By the name of the chart (facts/platform-components#versions-of-charts, facts/platform-components#cilium-on-talos).
 VERSIONS = {
-    "talos": Versions("v1.12.11", has_run="v1.12.6"),
+    "talos": Versions("v1.14.1", has_run="v1.14.1"),
     "kubernetes": Versions("v1.35.4", has_run="v1.34.3"),
     "helm": Versions("v4.2.0", has_run="v4.2.0"),
     "argo-cd": Versions("9.5.21", has_run="9.5.21", program="3.4.3"),

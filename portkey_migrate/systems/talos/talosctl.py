@@ -74,9 +74,9 @@ def error_line(ran: CommandResult) -> str:
     if not lines:
         return f"exit {ran.code}"
     first, details = lines[0].strip(), lines[1:]
-    listed = [found[1] for line in details if (found := _REASON.match(line))]  # other lines are the usage of the command
+    listed = [found[1] for line in details if (found := _REASON.match(line)) and not _COUNT.search(line)]  # the rest is counts and usage
     reasons = [", ".join(_key_paths(details))] if first.endswith(_UNKNOWN_KEYS) else listed
-    reason = f"{_COUNT.sub('', first)} {'; '.join(reasons)}".strip() if reasons else first
+    reason = f"{_COUNT.sub('', first).strip()} {'; '.join(reasons)}".strip() if reasons else first
     return _QUOTED_VALUE.sub(r"\1 …", reason)[:_LONGEST]
 
 

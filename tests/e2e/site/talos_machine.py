@@ -25,7 +25,7 @@ class TalosMachine:
         self.starts = 0
         self.talosctl = talos_hardware.talosctl(machine.folder.parent)
         self._container = TalosContainer(machine)
-        self.var, self.cni_folder = self._container.disk / "var", self._container.disk / "etc/cni/net.d"
+        self.var, self.cni_folder = self._container.disk / "var", self._container.disk / "opt/cni/net.d"
         self._configuration = self._container.disk / "system/state/config.yaml"
         self._power = None
 
@@ -79,7 +79,8 @@ class TalosMachine:
             self._start_from_disk()
 
     def _install(self):
-        (wanted,) = (document["machine"]["install"]["disk"] for document in self.documents())
+        selected = [document["provisioning"]["diskSelector"]["match"].split('"')[1] for document in self.documents("UnattendedInstallConfig")]
+        (wanted,) = selected or (document["machine"]["install"]["disk"] for document in self.documents())
         (disk,) = (disk for disk in self.disks if wanted in (f"/dev/{disk.name}", *disk.symlinks))
         if disk.has_k3s:
             shutil.rmtree(self.machine.var)

@@ -32,7 +32,7 @@ def add_file_system_tools(layer):
 
 def _root():
     layer = Layer()
-    talos_root.add_system(layer)
+    talos_root.add_system(layer, "talos-machined", programs.EARLIER_TALOS)
     add_file_system_tools(layer)
     add_unpacked(layer, "usr/bin/udevadm", "usr/lib/udev/ata_id", "usr/lib/udev/scsi_id")
     add_unpacked(layer, *(f"usr/lib/udev/rules.d/{name}.rules" for name in UDEV_RULES))

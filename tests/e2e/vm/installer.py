@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 from tests.e2e import programs
-from tests.e2e.site import images, talos_root
+from tests.e2e.site import images
 from tests.e2e.site.network import run
 from tests.e2e.vm import kernel
 from tests.e2e.vm.initramfs import add_file_system_tools, add_unpacked
@@ -21,7 +21,7 @@ def _unified_kernel_image(initramfs):
     stub = programs.unpacked_folder() / SYSTEMD_BOOT / "linuxx64.efi.stub"
     address = int(re.search(r"ImageBase\s+(\w+)", run("objdump", "--private-headers", stub))[1], 16) + MIB
     sections = {
-        ".osrel": f"ID=talos\nNAME=Talos\nVERSION_ID={talos_root.VERSION}\n".encode(),
+        ".osrel": f"ID=talos\nNAME=Talos\nVERSION_ID={programs.EARLIER_TALOS}\n".encode(),
         ".cmdline": kernel.ARGUMENTS.encode(),
         ".initrd": initramfs.read_bytes(),
         ".linux": kernel.image().read_bytes(),

@@ -23,7 +23,7 @@ class VirtualMachine:
         """Talos finds each disk under the name that it has in `disks` at the start."""
         self.machine, self.disks = machine, disks
         self.drives = {disk.serial: Drive(disk, machine.folder) for disk in disks}
-        self.talosctl = programs.find("talosctl")
+        self.talosctl = programs.earlier_talosctl()
         self._computer, self._initramfs = computer, initramfs
         self._process = f"qemu-{machine.folder.name}"
         self._taps = []

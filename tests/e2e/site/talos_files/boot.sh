@@ -25,16 +25,17 @@ mount -t tmpfs tmpfs dev/shm
 ln -s pts/ptmx dev/ptmx
 ln -s /proc/self/fd dev/fd
 
-for folder in etc/cni etc/kubernetes opt system/state usr/libexec/kubernetes var; do
+for folder in opt system/state var; do
     mkdir -p $disk/$folder $folder
     mount --bind $disk/$folder $folder
 done
-mkdir -p etc/cni/net.d etc/kubernetes/manifests
+mkdir -p opt/cni/net.d
 ln -sfn /run var/run
 hostname "$2" # the election for a virtual address tells machines apart by it
-hostname >run/hostname
-echo "nameserver $1" >run/resolv.conf
-for file in hostname resolv.conf; do mount --bind run/$file etc/$file; done
+cp -a etc run/etc # Talos covers /etc with an overlay, which would hide a file that is mounted into it
+mount --bind run/etc etc
+hostname >etc/hostname
+echo "nameserver $1" >etc/resolv.conf
 
 # Talos writes these even in container mode. The kernel refuses that, so they become plain files.
 mkdir run/settings run/proc

@@ -8,4 +8,4 @@ spec:
 apiVersion: cilium.io/v2alpha1
 kind: CiliumL2AnnouncementPolicy
 metadata: { name: all }
-spec: { externalIPs: true, loadBalancerIPs: true }
+spec: { loadBalancerIPs: true }

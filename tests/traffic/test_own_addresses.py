@@ -17,6 +17,7 @@ from tests.support.two_clusters import TwoClusters, balanced
 
 ADDRESS = "192.0.2.53"
 PORTS = [{"name": "dns", "port": 53, "protocol": "UDP", "nodePort": 30053}, {"name": "web", "port": 80, "nodePort": 30080}]
+FLUX = ("Kustomization/flux-system/wiki",)
 WIKI = workload("Deployment/wiki/wiki")
 
 
@@ -202,6 +203,14 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
 def test_what_cannot_be_carried_is_said_with_a_remedy(check, objects, message):
     result = clusters_with(*objects).check(check)
     assert (result.verdict, message in result.message, bool(result.fix)) == ("warn" if message else "ok", True, bool(message)), result.message
+
+
+@pytest.mark.parametrize(("is_announced", "deployed_by", "verdict"), [(False, FLUX, "ok"), (True, (), "warn"), (True, FLUX, "block")])
+def test_cilium_must_not_announce_the_external_address_of_a_service(is_announced, deployed_by, verdict):
+    policy = manifest("CiliumL2AnnouncementPolicy.cilium.io//all", {"externalIPs": is_announced, "loadBalancerIPs": True})
+    clusters = clusters_with(service("wiki", "wiki", externalIPs=["192.0.2.10"]), target=[policy])
+    result = check_by_id("addresses-can-move").run(clusters.context(replace(clusters.inventory(), deployed_by=deployed_by)))
+    assert (result.verdict, "192.0.2.10 (Service wiki/wiki)" in result.message) == (verdict, is_announced)
 
 
 def test_policies_need_a_program_that_enforces_them():

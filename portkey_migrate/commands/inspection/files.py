@@ -277,7 +277,7 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
     if home.converts_machines:
         blocks = [{"start": start, "stop": stop}]
         pool = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumLoadBalancerIPPool", "metadata": {"name": "talos"}, "spec": {"blocks": blocks}}
-        spec = {"externalIPs": True, "loadBalancerIPs": True}
+        spec = {"loadBalancerIPs": True}  # `externalIPs` would take addresses from the machines of K3s (facts/cilium#external-ips)
         policy = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumL2AnnouncementPolicy", "metadata": {"name": "all"}, "spec": spec}
         yield "talos/cilium.yaml", (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8")
         yield "talos/load-balancer.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, policy])

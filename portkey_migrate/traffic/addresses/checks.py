@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 
-from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.network.route_addresses import published_addresses, readable
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -21,6 +21,7 @@ POD_ON_EACH_NODE = "unless Cilium uses BGP, set `externalTrafficPolicy: Cluster`
 ONE_ADDRESS = "facts/platform-components#one-address-on-two-clusters"
 #: Seconds. The API server clears the status of a Service at once, and the node that announces the address follows without a report.
 _WITHDRAWAL = 1.0
+_L2_POLICY = "CiliumL2AnnouncementPolicy.cilium.io"
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
 
 
@@ -68,11 +69,27 @@ def node_ports_are_free(context: Context) -> CheckResult:
 
 @check(real_case=_REAL_CASE, sources=ONE_ADDRESS)
 def addresses_can_move(context: Context) -> CheckResult:
-    """Talos can announce each address that moves with the app, and neither cluster can give it to another Service."""
+    """Talos can announce each address that moves with the app, and neither cluster can give it to another Service. Talos announces no external IP."""
     ports = [port for port in inventory_of(context).open_ports if port.moves]
-    if not ports:
-        return ok("no address moves with the app", value=0, threshold=0, cluster="both")
-    return judge_move(context, ports, _of_the_app(context, ports))
+    nothing_moves = ok("no address moves with the app", value=0, threshold=0, cluster="both")
+    result = judge_move(context, ports, _of_the_app(context, ports)) if ports else nothing_moves
+    return _with_external_addresses(context, result) if result.passes else result
+
+
+def _with_external_addresses(context: Context, result: CheckResult) -> CheckResult:
+    """A copy of a Service has no `externalIPs`. GitOps gives it those of Git during the move, and Helm at the next upgrade."""
+    inventory = inventory_of(context)
+    services = (service for namespace in inventory.namespaces for service in context.list("source", "Service", namespace))
+    own = (service for service in services if f"Service/{name_of(service)}" in (*inventory.owned, *inventory.shared))
+    addresses = [f"{address} (Service {name_of(service)})" for service in own for address in value_at(service, "spec.externalIPs") or ()]
+    policies = readable(context, "target", _L2_POLICY) if addresses else ()
+    if policies is not None and not any(value_at(policy, "spec.externalIPs") for policy in policies):
+        return result
+    what = f"Cilium on Talos may announce the external IP {listed(addresses)}, and so take it from the machine that has it"
+    fix = "remove `externalIPs` from the manifest of the Service, or `externalIPs: true` from the CiliumL2AnnouncementPolicy of Talos"
+    if policies is not None and (inventory.deployed_by or (inventory.applications and context.uses("target", "argocd"))):
+        return block(what, fix, value=len(addresses), threshold=0, cluster="both")
+    return warn(f"{result.message}; {what}", filter(None, (result.fix, fix)), **result.values)
 
 
 def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Iterable[Obstacle]) -> CheckResult:

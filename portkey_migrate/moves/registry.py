@@ -55,7 +55,7 @@ from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik
 from portkey_migrate.traffic.earlier_releases import checks as earlier_releases_checks
 from portkey_migrate.traffic.refresh import steps as refresh_steps
-from portkey_migrate.traffic.relays import beside_apps, entrance, policies
+from portkey_migrate.traffic.relays import beside_apps, entrance, ingress_switch, open_connections, policies, selections
 from portkey_migrate.traffic.relays import checks as relays_checks
 from portkey_migrate.traffic.relays import steps as relays_steps
 from portkey_migrate.traffic.stand_ins import checks as stand_ins_checks
@@ -70,6 +70,7 @@ MODULES = (
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
+    selections, ingress_switch, open_connections,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     definitions, retention, storage_test, writers, disks_steps,

@@ -9,11 +9,11 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.network.network_policies import peers
-from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.network.plugins import CILIUM, policy_enforcer
 from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
@@ -113,8 +113,6 @@ def _names_pods_or_nodes(policy: str, context: Context) -> bool:
 
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
 _CONNECTIONS = "facts/kubernetes#connections-between-clusters"
-#: Words in the images of the programs that enforce NetworkPolicies.
-_ENFORCERS = ("cilium", "calico", "kube-router", "kube-network-policies", "antrea", "kube-ovn", "weave-npc")
 
 
 @check(blocks=False, real_case=_REAL_CASE, reads=("source",), sources=_CONNECTIONS)
@@ -187,12 +185,11 @@ def target_enforces_policies(context: Context) -> CheckResult:
         policies = list(dict.fromkeys([*policies, *(f"{ref.namespace}/{ref.name}" for ref in copied if ref.kind == "NetworkPolicy")]))
     if not policies:
         return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")
-    daemon_sets = readable(context, "target", "DaemonSet")
-    if daemon_sets is None:
+    enforcer = policy_enforcer(context, "target")
+    if enforcer is None:
         return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
-    images = [str(container.get("image")) for found in daemon_sets for container in containers_of(pod_spec("DaemonSet", found))]
-    if enforcer := next((word for word in _ENFORCERS if any(word in image for image in images)), ""):
-        if enforcer == "cilium" and (blocks := [name for name in policies if _names_pods_or_nodes(name, context)]):
+    if enforcer:
+        if enforcer == CILIUM and (blocks := [name for name in policies if _names_pods_or_nodes(name, context)]):
             fix = "if it has to admit Pods, such as DNS, add selectors. For nodes and the API server, give Cilium `policyCIDRMatchMode: nodes`"
             return warn(f"an ipBlock of {listed(blocks)} covers Pods or nodes, which Cilium does not match by their addresses", fix, cluster="target")
         return ok(f"{enforcer} runs on Talos", value=0, threshold=0, cluster="target")

@@ -18,7 +18,10 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.traffic.earlier_releases.recipe import Rerouting
 from portkey_migrate.traffic.relays.beside_apps import BridgeToRelay, EndBridge
 from portkey_migrate.traffic.relays.entrance import SIDES
+from portkey_migrate.traffic.relays.ingress_switch import AwaitTraefik, telling_host
+from portkey_migrate.traffic.relays.open_connections import keep_connections
 from portkey_migrate.traffic.relays.policies import admit_relay, guard_standby
+from portkey_migrate.traffic.relays.selections import RestoreSelector, SelectOnlyApp, SelectOnlyRelays
 from portkey_migrate.traffic.relays.steps import (
     ActivateRelay,
     CloseTo,
@@ -28,8 +31,6 @@ from portkey_migrate.traffic.relays.steps import (
     MakeRelaySecret,
     MakeToService,
     OpenTo,
-    RestoreSelector,
-    SelectOnlyRelays,
     Settle,
     StandByRelay,
 )
@@ -54,7 +55,7 @@ class Traffic:
 
     def prepare(self, *, stops: bool) -> list[Item]:
         """After the entrances and the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
-        relays = (step for relay in self.inventory.relays for side in SIDES for step in way_from(side, relay))
+        relays = (step for relay in self.inventory.relays for side in SIDES for step in (*way_from(side, relay), *keep_connections(side, relay)))
         return [*guard_standby(self.inventory), *relays, Check("relays-are-ready")] if self.inventory.relays else []
 
     def remove(self, *, stops: bool) -> list[Item]:
@@ -66,7 +67,7 @@ class Traffic:
         """`stop`, with new connections led to the relays first. Users go first, because what they have begun can need the other workloads."""
         waiting = [relay for relay in self.inventory.relays if relay.services]
         others = [relay for relay in self.inventory.relays if not relay.services]
-        items = [*self._close(side, others), *self._divert(side, [*filter(self._has_route, waiting)], self._settle(side) - _RESERVE)]
+        items = [*self._close(side, others), *self._divert_users(side)]
         for item in stop:
             inner = [relay for relay in waiting if _stops(item, relay) and not self._has_route(relay)]
             items += [*self._divert(side, inner, _RULES_OF_NODES), item]
@@ -75,14 +76,38 @@ class Traffic:
         return [item for n, item in enumerate(items) if item.name not in (earlier.name for earlier in items[:n])]  # workloads can share a Service
 
     def _divert(self, side: Side, relays: Sequence[Relay], settle: float) -> list[Item]:
+        return [*self._close(side, relays), *self._activate(side, relays), *self._selections(side, relays), *_pause(side, "stop", relays, settle)]
+
+    def _divert_users(self, side: Side) -> list[Item]:
+        relays, settle = [*filter(self._has_route, self.inventory.relays)], self._settle(side) - _RESERVE
+        if not (only_app := self._select_only_app(side)):
+            return self._divert(side, relays, settle)
+        return [
+            *only_app,
+            *self._close(side, relays),
+            *self._activate(side, relays),
+            *_pause(side, "selection", relays, _RESERVE),  # kube-proxy has just written its rules, and the app still serves meanwhile
+            *self._selections(side, relays),
+            AwaitTraefik(side, relays[0], settle, "stop", at_least=_RULES_OF_NODES),
+        ]
+
+    def _select_only_app(self, side: Side) -> list[SelectOnlyApp]:
+        """Not on Talos: a rollback can follow the start so closely that Traefik still knows both the app and the relay."""
+        host = telling_host(self.inventory)
+        if side == "target" or host is None or sum(map(self._has_route, self.inventory.relays)) != 1:
+            return []
+        service = host.service_ref(side)
+        return [SelectOnlyApp(side, service.namespace, service.name)] if f"Service/{service.namespace}/{service.name}" in self.inventory.owned else []
+
+    def _selections(self, side: Side, relays: Sequence[Relay]) -> list[SelectOnlyRelays]:
         services = {(relay.namespace, service) for relay in relays for service in relay.services}
-        selections = [step for step in self._select_only_relays(side) if (step.namespace, step.service) in services]
-        return [*self._close(side, relays), *self._activate(side, relays), *selections, *_pause(side, "stop", relays, settle)]
+        return [step for step in self._select_only_relays(side) if (step.namespace, step.service) in services]
 
     def before_start(self, side: Side) -> list[Item]:
-        """A move that has failed in `stop` has left Services that select only relays."""
+        """A move that has failed in `stop` has left Services with another selector."""
         leaving = [relay for relay in self.inventory.relays if relay.bridged_services or relay not in self._holding]
-        return [*(self.beside_source() if side == "source" else []), *self._bridges(side, self._holding), *self._stand_by(side, leaving)]
+        selectors = [*self.beside_source(), *undo(self._select_only_app(side))] if side == "source" else []
+        return [*selectors, *self._bridges(side, self._holding), *self._stand_by(side, leaving)]
 
     def after_start(self, side: Side) -> list[Item]:
         """A Service lists a ready Pod a moment later, and must not be empty meanwhile."""

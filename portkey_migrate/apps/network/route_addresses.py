@@ -30,9 +30,13 @@ def controller_address(context: Context, side: Side, product: str) -> str:
     return next(iter(published_addresses(controller_service(context, side, product))), "")
 
 
-def is_controller_service(service: Mapping[str, Any], product: str) -> bool:
+def is_service_of(service: Mapping[str, Any], product: str) -> bool:
     meta = service["metadata"]
-    return product in (meta["name"], (meta.get("labels") or {}).get("app.kubernetes.io/name")) and value_at(service, "spec.type") == "LoadBalancer"
+    return product in (meta["name"], (meta.get("labels") or {}).get("app.kubernetes.io/name"))
+
+
+def is_controller_service(service: Mapping[str, Any], product: str) -> bool:
+    return is_service_of(service, product) and value_at(service, "spec.type") == "LoadBalancer"
 
 
 def published_addresses(published: Mapping[str, Any] | None) -> list[str]:

@@ -132,6 +132,12 @@ class Change:
         """Whether the object already had the wanted values, so that there is nothing to send or to undo."""
         return self.before == self.after
 
+    def is_taken_back_by(self, other: Change) -> bool:
+        """Whether another change gives each changed field its old value again. It may change further fields as well."""
+        if other.ref != self.ref or self.before is None or self.after is None or other.after is None:
+            return (other.ref, other.after) == (self.ref, self.before)
+        return all(path in other.after and other.after[path] == old for path, old in self.before.items() if old != self.after.get(path))
+
     def replaced(self, observed: Observation) -> bool:
         """Whether another object has this name now, because the original one was deleted."""
         return bool(self.uid) and observed.object is not None and observed.uid != self.uid

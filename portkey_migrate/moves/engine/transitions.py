@@ -306,8 +306,8 @@ class Transitions:
         deleted = {replace(row.change.ref, kind="") for row in rows if row.change is not None and row.change.after is None}  # by this move
         changes = [(row.name, row.change) for row in rows if row.done_at is not None and row.undo and row.change is not None]
         changes = [(name, change) for name, change in changes if change.ref.system != copies.SYSTEM]  # each pass replaces the one before
-        made = [(row.change.ref, row.change.after) for row in rows if row.change is not None]
-        changes = [(name, change) for name, change in changes if (change.ref, change.before) not in made]  # the move itself takes these back
+        made = [row.change for row in rows if row.change is not None]
+        changes = [(name, change) for name, change in changes if not any(map(change.is_taken_back_by, made))]  # by the move itself
         if not life.prepared or not changes or self.subjects.needs_operator_after_failure(subject):
             return ""
         context = self.subjects.context(subject)

@@ -22,6 +22,7 @@ from portkey_migrate.traffic.relays.discovery import ports_of, service_selects
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntrance
 from portkey_migrate.traffic.relays.haproxy import GRACE
 from portkey_migrate.traffic.relays.objects import NODES_FIELD, own_pods
+from portkey_migrate.traffic.relays.open_connections import keep_connections
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandbyPolicy, MakeToPolicy, Policy, policies_for
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService, Settle
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins, steps_of
@@ -62,7 +63,8 @@ def of_begun_app(inventory: AppInventory, serves: Side, states: States, context:
     for side, near, far in ways:
         if find(ref := MakeRelay(side, near).ref(context), context) is None:
             yield Outdated(f"{ref} was deleted. Roll its app back `--to planned`, and move it again")
-        yield from _of_service(MakeToService(OTHER_SIDE[side], far), ("spec.ports",), context)
+        for service in (MakeToService(OTHER_SIDE[side], far), *keep_connections(side, near)):
+            yield from _of_service(service, ("spec.ports",), context)
         yield from of_pods(MakeRelaySecret(side, near), MakeRelay(side, near), context)
     yield from dict.fromkeys(found for relay in inventory.relays for found in _left_to_the_owner(relay, serves, inventory, context))
 

@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from portkey_migrate.apps.network.network_policies import Manifest
+from portkey_migrate.apps.network.plugins import may_have_cilium
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
-from portkey_migrate.core.model import AppInventory, Member, Ref, Side, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntrance, node_ports_of
-from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, own_pods
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntrance, MakeEntranceSecret, node_ports_of
+from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, DIGEST_FIELD, entrance_secret, own_pods
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy, policies_for
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeToService
 
@@ -51,7 +52,17 @@ def relays_are_ready(context: Context) -> CheckResult:
             message = f"{workload} is not ready{f': {why}' if why else ''}{_what_it_needs(context, workload) if commands else ''}"
             watch = Ref(workload.system, "Pod", workload.namespace, "")
             return not_yet(message, watch, "relays to be ready", cluster=workload.system, **{RETRY_AFTER: 10.0}).changed(fix=commands)
-    return ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
+    reached = ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
+    return next(_entrances_that_do_not_wait(context), reached)
+
+
+def _entrances_that_do_not_wait(context: Context) -> Iterator[CheckResult]:
+    """An earlier release has made these, or the cluster has got Cilium since."""
+    for side in (side for side in SIDES if may_have_cilium(context, side)):
+        without_cilium = entrance_secret(side, context.plan.connection_wait)[DIGEST_FIELD]
+        if value_at(context.get(MakeEntranceSecret(side).ref(context)).object, DIGEST_FIELD) in (None, without_cilium):
+            what = f"the entrance of {CLUSTERS[side]} was not made for Cilium, so new connections fail in a downtime instead of waiting"
+            yield warn(what, "migrate refresh", cluster=side, **{FOR_THE_QUESTION: f"T{what[1:]}: run `migrate refresh` first."})
 
 
 def _why_unreached(context: Context, relay: Relay) -> str:

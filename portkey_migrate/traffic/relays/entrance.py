@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from itertools import count
 from typing import ClassVar
 
+from portkey_migrate.apps.network.plugins import may_have_cilium
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTHORITY, ENTRANCE, MADE_BY_FIELD
@@ -75,7 +76,7 @@ class MakeEntranceSecret(_OfEntrance):
     object_kind: ClassVar[str] = "Secret"
 
     def sent_only(self, context: Context) -> Fields:
-        return objects.entrance_secret(self.side, context.plan.connection_wait)
+        return objects.entrance_secret(self.side, context.plan.connection_wait, has_cilium=may_have_cilium(context, self.side))
 
 
 class MakeEntranceService(_OfEntrance):

@@ -13,7 +13,10 @@ from portkey_migrate.core.cluster.names import ENTRANCE
 FOLDER = "/etc/relay"
 CONFIGURATION, CERTIFICATE, AUTHORITY = "haproxy.cfg", "tls.pem", "ca.crt"
 ENTRANCE_PORT, STATUS_PORT = 8475, 8476
+PAUSE = "127.0.0.1:8477"  # in the Pod of an entrance
 READY = "/ready"
+#: A relay answers this path and an address with that status, if it has got a connection from there in the last seconds.
+CALLERS, HAS_CALLED = "/callers/", 202
 #: Seconds for which a Pod that is told to stop still accepts connections, because ingress controllers and kube-proxy learn of it later.
 GRACE = 3
 #: A connection may wait while a Pod of the entrance has fewer than these for its Service, and for all Services. That leaves half of `maxconn`.
@@ -93,6 +96,8 @@ global
 frontend workload
 {binds}\
 {_log_failures("port %[var(sess.port)] through %s")}\
+  stick-table type ip size 1k expire 10s store conn_rate(2s)
+  tcp-request connection track-sc0 src
   tcp-request connection set-var(sess.port) dst_port
   tcp-request content set-log-level notice
   use_backend burst if {{ be_sess_rate(entrances) ge 20 }} || {{ be_sess_rate(unchecked) ge 20 }}
@@ -120,12 +125,42 @@ frontend status
   mode http
   bind "$ANY_ADDRESS:{status_port(ports)}" v4v6
   timeout client 10s
+  http-request return status {HAS_CALLED} if {{ path_beg {CALLERS} }} {{ path,word(2,/),table_conn_rate(workload) gt 0 }}
   http-request return status 200 if {{ nbsrv(checked) gt 0 }}
   http-request return status 503
 """
 
 
-def entrance_configuration(side: str, wait: float) -> str:
+def _attempts(seconds: float, *, has_cilium: bool) -> str:
+    """Lines for a backend that tries its Service for so long.
+
+    Cilium fails the call `connect` itself if a Service has no endpoint, and HAProxy repeats such an attempt without any pause. So there, each second
+    attempt goes to a listener that never completes the handshake, and which therefore gets no byte of the caller (facts/haproxy#retries).
+    """
+    retries = round(seconds * _ATTEMPTS_A_SECOND) * (2 if has_cilium else 1)
+    lines = f"""\
+  timeout connect {1000 // _ATTEMPTS_A_SECOND}ms
+  retries {retries}
+  server service 0.0.0.0
+"""
+    pauses = f"""\
+  server pause {PAUSE} socks4 {PAUSE}
+  balance first
+  option redispatch 1
+"""
+    return lines + pauses if has_cilium else lines
+
+
+_SILENT_LISTENER = f"""\
+frontend pause
+  bind {PAUSE}
+  maxconn 1
+  tcp-request inspect-delay 24d
+  tcp-request content reject if WAIT_END
+"""
+
+
+def entrance_configuration(side: str, wait: float, *, has_cilium: bool = False) -> str:
     """Connects a relay to the Service that its certificate names, within `wait` seconds. It is the same for all apps, so no move restarts it."""
     return f"""{_COMMON}\
 resolvers cluster
@@ -154,13 +189,10 @@ backend waiting
   stick-table type ip size 10k expire 1m store conn_cur
   tcp-request content track-sc0 var(txn.address)
   # An attempt takes this long, whether the Service refuses it or is silent. No byte is sent twice (facts/haproxy#retries).
-  timeout connect {1000 // _ATTEMPTS_A_SECOND}ms
-  retries {round(wait * _ATTEMPTS_A_SECOND)}
-  server service 0.0.0.0
+{_attempts(wait, has_cilium=has_cilium)}\
 backend crowded
-  timeout connect 200ms
-  retries 5
-  server service 0.0.0.0
+{_attempts(1, has_cilium=has_cilium)}\
+{_SILENT_LISTENER if has_cilium else ""}\
 frontend status
   mode http
   bind :{STATUS_PORT}

@@ -51,8 +51,8 @@ _TOLERATIONS = (
 )
 
 
-def entrance_secret(side: str, wait: float) -> Fields:
-    return _secret(haproxy.entrance_configuration(side, wait), {"server-name": haproxy.server_name(side, "*")})
+def entrance_secret(side: str, wait: float, *, has_cilium: bool = False) -> Fields:
+    return _secret(haproxy.entrance_configuration(side, wait, has_cilium=has_cilium), {"server-name": haproxy.server_name(side, "*")})
 
 
 def entrance_service(node_port: int, policy: str = "Local") -> Fields:

@@ -13,7 +13,7 @@ from typing import ClassVar
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, RELAY_PRIORITY, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.errors import Blocked, Unreachable
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
@@ -23,6 +23,9 @@ from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
 from portkey_migrate.traffic.relays.entrance import MakeOnce, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_addresses, relay_pods, resources_beside
+
+#: Of a Service. With the value `active`, it selects no Pod of the app.
+ONLY_RELAYS = f"spec.selector.{escape_key(RELAY_STATE_LABEL)}"
 
 
 class OfRelay(Step):
@@ -224,7 +227,7 @@ class Settle(OfRelay):
     before: str
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return _has_switched(self.side, recorded_changes)
+        return has_switched(self.side, recorded_changes)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {}
@@ -264,7 +267,7 @@ class LeadBack(OfRelay):
 
     def _change(self) -> Change:
         closed = {**{f"spec.selector.{escape_key(key)}": value for key, value in self.relay.selector.items()}, CLOSED_FIELD: "true"}
-        to_relay = {f"spec.selector.{escape_key(RELAY_LABEL)}": self.relay.name, _ONLY_RELAYS: ACTIVE}
+        to_relay = {f"spec.selector.{escape_key(RELAY_LABEL)}": self.relay.name, ONLY_RELAYS: ACTIVE}
         return Change(self.object_ref("Service"), dict.fromkeys(to_relay) | closed, dict.fromkeys(closed) | to_relay)
 
 
@@ -281,62 +284,7 @@ class EndLeadBack(LeadBack):
         return self._change()
 
 
-def _has_switched(side: Side, recorded_changes: Mapping[str, Change]) -> bool:
+def has_switched(side: Side, recorded_changes: Mapping[str, Change]) -> bool:
     """Whether a move may have led the Services of a side elsewhere: those of K3s to a relay, or those of Talos to the app."""
     steps = ("activate-relay",) if side == "source" else ("stand-by-relay", "scale-up", "unsuspend")
     return any(name.startswith(f"{step}:{side}/") for name in recorded_changes for step in steps)
-
-
-# ---- while the Pods of an app end ----
-# Kubernetes signals a Pod at the moment at which it takes it out of its Services, and an ingress controller learns of that later. Many apps stop
-# answering at once. So a Service first selects only the relays, and gets its own selector back after the Pods have ended.
-
-_ONLY_RELAYS = f"spec.selector.{escape_key(RELAY_STATE_LABEL)}"
-
-
-class SelectOnlyRelays(Step):
-    """Adds the label of active relays to the selector of a Service that selects one."""
-
-    kind = "select-only-relays"
-    name_format = "{kind}:{side}/{namespace}/{service}"
-    exclusive = True
-    stays_if_changed = True
-    side: Side
-    namespace: str
-    service: str
-    settle: float = 0.0  # seconds that it waits for kube-proxy and the ingress controllers
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", self.namespace, self.service)
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return _has_switched(self.side, recorded_changes)
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        if observed.object is None:
-            return None
-        selector = (value_at(observed.object, "spec.selector") or {}).items()
-        relays = (relay for relay in (context.inventory.relays if context.inventory is not None else ()) if relay.namespace == self.namespace)
-        return {_ONLY_RELAYS: ACTIVE} if selector and any(selector <= relay.labels.items() for relay in relays) else {}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        """An operator may restore the selector at once. The app then ends as in a rolling update."""
-        settle = 0.0 if (change.before or {}).get(_ONLY_RELAYS) else self.settle
-        left = settle - context.seconds_since(f"{self.name} {context.key}")
-        return ok() if left <= 0 else not_yet("the app may still get requests", None, "ingress controllers to follow", **{RETRY_AFTER: left})
-
-
-class RestoreSelector(SelectOnlyRelays):
-    """Gives the Service its own selector back."""
-
-    kind = "restore-selector"
-    undoes_nothing = True
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        return None if observed.object is None else {_ONLY_RELAYS: None}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return Step.verify(self, change, context)
-
-    def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
-        return Change(Ref(self.side, "Service", self.namespace, self.service), {_ONLY_RELAYS: ACTIVE}, {_ONLY_RELAYS: None})

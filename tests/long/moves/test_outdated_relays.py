@@ -144,3 +144,15 @@ def test_relays_of_a_release_are_refreshed_and_rolled_back(name, tmp_path, monke
         owner.expect(0, "refresh -y")
         assert "✔" not in owner.expect(0, "refresh -y")
         outcomes.roll_back_to_the_beginning(operator, point)
+
+
+def test_an_entrance_that_was_made_without_cilium_is_named_before_the_downtime(tmp_path):
+    with owner_of(tmp_path, attic_with_a_copy(tmp_path), app="notes") as notes:
+        notes.expect(0, "advance app notes --to prepared -y --confirm attic")
+        assert "not made for Cilium" not in notes.expect(0, "preflight app notes")
+        pods = {"metadata": {"labels": {"k8s-app": "cilium"}}, "spec": {"containers": [{"name": "agent", "image": "quay.io/cilium/cilium:v1.20.5"}]}}
+        spec = {"selector": {"matchLabels": {"k8s-app": "cilium"}}, "template": pods}
+        Owner(notes.operator, "kube-system").create(K3S, "DaemonSet", "cilium", apiVersion="apps/v1", spec=spec)
+        assert "the entrance of K3s was not made for Cilium" in notes.expect(0, "preflight app notes")
+        notes.expect(0, "refresh -y")
+        assert "not made for Cilium" not in notes.expect(0, "preflight app notes")

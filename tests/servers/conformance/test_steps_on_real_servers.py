@@ -72,7 +72,7 @@ def forward_recipe(app: App, inventory: AppInventory) -> Recipe:
     recipe = stop_and_start.forward(app, inventory)
     states = list(recipe)
     items = [item for state in states[: states.index("started") + 1] for item in recipe[state]]
-    left_out = (*LEFT_OUT, "settle", "restore-selector")  # these two have no undo
+    left_out = (*LEFT_OUT, "settle", "await-traefik", "restore-selector")  # these have no undo
     return {"prepared": [without_required_checks(item) for item in items if isinstance(item, Step) and item.kind not in left_out]}
 
 

@@ -28,6 +28,7 @@ NAMESPACE = "n" * 63
 RECORDS = {
     f"pm-to-web.{NAMESPACE}.svc.home.example": WEB,
     f"pm-to-database.{NAMESPACE}.svc.home.example": DATABASE,
+    f"pm-to-closed.{NAMESPACE}.svc.home.example": "127.255.255.255",  # the call `connect` fails, as with Cilium
     "pm-entrance.pm-entrance.svc.home.example": ENTRANCE,
 }
 
@@ -90,6 +91,7 @@ class Site:
         (folder / "resolv.conf").write_text("nameserver 10.0.0.10\nsearch pm-entrance.svc.home.example svc.home.example home.example\n")
         changes = {
             haproxy.FOLDER: str(folder),
+            haproxy.PAUSE: f"{address}:{free_port()}",
             "parse-resolv-conf": f"nameserver test {ENTRANCE}:{self.dns}",
             "/etc/resolv.conf": str(folder / "resolv.conf"),
             f"bind :{haproxy.ENTRANCE_PORT}": f"bind :{self.node_port}",
@@ -110,9 +112,9 @@ class Site:
         self.wait_for_status(address, b"200", b"503")
         self.processes[address] = process
 
-    def entrance(self, side="target", wait=600):
+    def entrance(self, side="target", wait=600, *, has_cilium=False):
         data = certificates.issued(self.authority, {"server-name": haproxy.server_name(side, "*")}, "")
-        self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side, wait), data)
+        self.start(ENTRANCE, haproxy.ENTRANCE_COMMAND, haproxy.entrance_configuration(side, wait, has_cilium=has_cilium), data)
         self.wait_for_status(ENTRANCE, b"200")
 
     def relay(
@@ -277,6 +279,20 @@ def test_a_connection_waits_while_no_entrance_runs(site, is_known):
         assert answer.result().endswith(b"text")
 
 
+def test_a_relay_tells_who_has_just_connected(site):
+    def status_for(address):
+        with socket.create_connection((RELAY, site.status), 60) as connection:
+            connection.sendall(f"GET {haproxy.CALLERS}{address} HTTP/1.0\r\n\r\n".encode())
+            return int(connection.recv(100)[9:12])
+
+    site.entrance()
+    site.relay(changes=retries(120) | {"conn_rate(2s)": "conn_rate(1h)"})
+    assert status_for(WEB) != haproxy.HAS_CALLED
+    with socket.create_connection((RELAY, site.ports[0]), 60, (WEB, 0)) as caller:
+        assert caller.recv(1)
+        assert [address for address in (WEB, NOBODY, "text") if status_for(address) == haproxy.HAS_CALLED] == [WEB]
+
+
 def test_a_relay_is_ready_only_while_it_reaches_an_entrance(site):
     site.relay()
     site.wait_for_status(RELAY, b"503")
@@ -298,8 +314,9 @@ def test_a_relay_listens_on_ipv6_only_if_the_kernel_has_it(site, has_ipv6):
 
 
 @pytest.mark.parametrize("is_busy", [False, True], ids=["closed", "busy"])
-def test_connections_wait_for_an_app_and_each_arrives_once(site, is_busy):
-    site.entrance()
+@pytest.mark.parametrize("has_cilium", [False, True], ids=["kube-proxy", "cilium"])
+def test_connections_wait_for_an_app_and_each_arrives_once(site, is_busy, has_cilium):
+    site.entrance(has_cilium=has_cilium)
     site.relay("pm-to-database")
     port, texts = site.ports[1], [b"write %d" % n for n in range(10)]
     app = site.be_busy(DATABASE, port) if is_busy else None
@@ -325,6 +342,21 @@ def test_a_connection_ends_at_the_limit_of_the_wait_and_not_before(site, state):
     assert site.call(site.ports[1]) == b""
     assert time.monotonic() - began >= 0.6
     assert f"state {state} after 3 retries" in site.first_log_line(ENTRANCE)
+
+
+@pytest.mark.parametrize("service", ["pm-to-closed", "pm-to-database"], ids=["connect-fails", "refused"])
+def test_each_connection_waits_for_the_whole_limit_with_cilium(site, service):
+    def seconds_until_closed(delay):
+        time.sleep(delay)
+        began = time.monotonic()
+        assert site.call(site.ports[1]) == b""
+        return time.monotonic() - began
+
+    site.entrance(wait=0.6, has_cilium=True)
+    site.relay(service)
+    with ThreadPoolExecutor(10) as threads:
+        assert min(threads.map(seconds_until_closed, [number / 30 for number in range(10)])) >= 0.59  # HAProxy counts whole milliseconds
+    assert "C after +6 retries" in site.first_log_line(ENTRANCE)
 
 
 def test_a_request_is_not_repeated_if_the_app_dies_after_reading_it(site):

@@ -18,14 +18,13 @@ from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves import methods, stored_items
 from portkey_migrate.moves.rollback.without_talos import needs_talos, waits_for_talos
 from portkey_migrate.traffic.relays.beside_apps import EndBridge
+from portkey_migrate.traffic.relays.selections import RestoreSelector, SelectOnlyRelays
 from portkey_migrate.traffic.relays.steps import (
     ActivateRelay,
     CloseTo,
     EndLeadBack,
     LeadBack,
     OpenTo,
-    RestoreSelector,
-    SelectOnlyRelays,
     Settle,
     StandByRelay,
 )
@@ -201,7 +200,8 @@ def test_each_workload_stops_after_its_new_connections_are_led_to_the_relay(ingr
         found = [
             item.seconds if isinstance(item, Settle) else item.name.rpartition("/")[2] + (" waits" if "select-only" in item.name else " stops")
             for item in sequence
-            if item.name.startswith(("select-only-relays:", "settle-before-stop:")) or stored_items.effect_of(item) == f"stops:{side}"
+            if item.name.startswith(("select-only-relays:", "settle-before-stop:", "await-traefik-"))
+            or stored_items.effect_of(item) == f"stops:{side}"
         ]
         assert lag < found.pop(1) <= lag + 0.5
         assert found == ["web waits", "web stops", "api waits", 1.0, "api stops", "cache waits", 1.0, "cache stops"]

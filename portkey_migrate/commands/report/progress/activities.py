@@ -91,7 +91,7 @@ _STEPS = (
     # ---- parts of the activities above ----
     ("", "", "namespace close-namespace reopen-namespace fence label-fence fence-policy fence-binding release-fence blocklist last-run"),
     ("", "", "add-stand-ins remove-stand-ins return-to-stand-in stand-by-relay relay-priority bridge-to-relay end-bridge copy-policy"),
-    ("", "", "standby-policy export-policy admit-clients settle lead-back end-lead-back"),
+    ("", "", "keep-connections standby-policy export-policy admit-clients settle select-only-app await-traefik lead-back end-lead-back"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images restore-strategy"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address"),

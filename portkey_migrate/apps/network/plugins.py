@@ -1,0 +1,24 @@
+"""Which network plugin a cluster has, as the images of its DaemonSets show."""
+
+from __future__ import annotations
+
+from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+
+CILIUM = "cilium"
+#: Words in the images of the programs that enforce NetworkPolicies.
+_ENFORCERS = (CILIUM, "calico", "kube-router", "kube-network-policies", "antrea", "kube-ovn", "weave-npc")
+
+
+def policy_enforcer(context: Context, side: str) -> str | None:
+    """The program that enforces NetworkPolicies. "": no known one runs. None: the role of `migrate` may not list DaemonSets."""
+    daemon_sets = readable(context, side, "DaemonSet")
+    if daemon_sets is None:
+        return None
+    images = [str(container.get("image")) for found in daemon_sets for container in containers_of(pod_spec("DaemonSet", found))]
+    return next((word for word in _ENFORCERS if any(word in image for image in images)), "")
+
+
+def may_have_cilium(context: Context, side: str) -> bool:
+    return policy_enforcer(context, side) in (CILIUM, None)

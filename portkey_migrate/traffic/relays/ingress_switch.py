@@ -1,0 +1,91 @@
+"""Shortens the pause before an app stops on K3s, by seeing that each Pod of Traefik leads to the relay (docs/traffic.md).
+
+Traefik applies a change at once, and a further one only two seconds later (facts/traefik#how-soon-a-change-is-served). So the Service goes from the
+app alone to the relay alone in one change. A Pod of Traefik that then connects to the relay cannot have the app among its servers any more.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+
+from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.network.route_addresses import TRAEFIK, is_service_of
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import AppInventory, Change, Host, value_at
+from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.traffic.answers.asking import Place, ask
+from portkey_migrate.traffic.relays import haproxy
+from portkey_migrate.traffic.relays.discovery import service_selects
+from portkey_migrate.traffic.relays.objects import relay_pods
+from portkey_migrate.traffic.relays.selections import SelectOnlyRelays
+from portkey_migrate.traffic.relays.steps import Settle
+
+#: Seconds after which a request is given up. One that has reached the relay would wait there until the app runs again.
+_PATIENCE = 0.2
+_NEXT_LOOK = 0.05
+#: Seconds for the requests that Traefik has sent to the app before it followed.
+_LAST_REQUESTS = 0.5
+
+
+def telling_host(inventory: AppInventory) -> Host | None:
+    """A host that stands for all routes of the app. None: Traefik would need several changes, one for each Service and each kind of route."""
+    hosts = [host for host in inventory.hosts if host.service]
+    ways = {(host.service_ref("source"), host.kind, host.served_by) for host in hosts}
+    if len(ways) != 1 or inventory.platforms.get("source", {}).get("ingress") != TRAEFIK:
+        return None
+    return next((host for host in hosts if host.path), None)
+
+
+class AwaitTraefik(Settle):
+    """A pause that ends early if each Pod of Traefik is seen at the relay. A login in front of the app, for example, prevents that."""
+
+    kind = "await-traefik"
+    at_least: float  # seconds, for kube-proxy, of which nothing shows that it has followed
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        pause, seen = super().verify(change, context), f"Traefik has followed {self.name} {context.key}"
+        if pause.passes:
+            return pause
+        if seen not in context.observations and pause.values[RETRY_AFTER] > _LAST_REQUESTS:
+            with suppress(Unreachable):  # the whole pause needs no permission
+                if self._has_followed(context):
+                    context.seconds_since(seen)
+        if seen not in context.observations:
+            return pause.changed(values={**pause.values, RETRY_AFTER: _NEXT_LOOK})
+        left = max(self._seconds_left(self.at_least, change, context), _LAST_REQUESTS - context.seconds_since(seen))
+        return ok("each Pod of Traefik leads to the relay") if left <= 0 else pause.changed(values={**pause.values, RETRY_AFTER: left})
+
+    def _has_followed(self, context: Context) -> bool:
+        inventory = inventory_of(context)
+        host = telling_host(inventory)
+        if host is None or not SelectOnlyRelays(self.side, self.relay.namespace, host.service).was_one_change(context):
+            return False
+        controllers, address = _addresses_of_traefik(context), inventory.address_of(host, self.side)
+        if not controllers or not address:
+            return False
+        # Traefik also connects to a relay as a caller, if the app is its login. So the requests have to wait as well.
+        answers = context.in_parallel([partial(ask, context, Place(host), address, 0.0, _PATIENCE)] * (2 * len(controllers)))
+        return not any(answer.status for answer in answers) and all(self._has_connected(controller, context) for controller in controllers)
+
+    def _has_connected(self, address: str, context: Context) -> bool:
+        port, path = haproxy.status_port(self.relay.port_numbers), f"{haproxy.CALLERS}{address}"
+        ask_relay = partial(kube_of(context, self.side).proxy, namespace=self.relay.namespace, port=port, path=path, timeout=_PATIENCE)
+        return any(ask_relay(pod=pod["metadata"]["name"])["status"] == haproxy.HAS_CALLED for pod in relay_pods(context, self.side, self.relay))
+
+
+def _addresses_of_traefik(context: Context) -> set[str]:
+    """Those of the Pods of each Traefik on K3s. A Pod that is not ready counts too, because it serves its open connections."""
+    name = f"Pods of Traefik {context.key}"
+    if name not in context.observations:
+        context.observations[name] = {
+            address
+            for service in context.list("source", "Service")
+            if is_service_of(service, TRAEFIK)
+            for pod in context.list("source", "Pod", service["metadata"]["namespace"])
+            if service_selects(service, labels_of(pod)) and not is_finished(pod) and (address := value_at(pod, "status.podIP"))
+        }
+    return set(context.observations[name])

@@ -1,6 +1,7 @@
 """The longest wait of a request while `migrate` moves a small app with SQLite, beside the downtime of a move by hand with kubectl and tar.
 
-    tests/e2e/run tests/e2e/benchmark_downtime.py -s
+    tests/e2e/run tests/e2e/benchmark_downtime.py -s                       # Talos has Cilium
+    NETWORK=kube-proxy tests/e2e/run tests/e2e/benchmark_downtime.py -s
 
 Each round moves two equal apps, one in each way. With `migrate`, no request may fail.
 """
@@ -19,7 +20,7 @@ from tests.e2e.judge.users import User
 from tests.e2e.site.waiting import wait_for
 
 ROUNDS = int(os.environ.get("ROUNDS", "3"))
-LIMIT = 1.5  # for the ratio of the medians
+LIMIT = 1.0  # for the ratio of the medians
 MANIFEST = (CASES / "notes.yaml").read_text()
 CHECKSUMS = (
     'cd /data && find . ! -type d -printf "%P %y %m %U:%G %T@ %l\\0" -o -printf "%P %y %m %U:%G\\0" | sort -z | sha256sum; '
@@ -117,7 +118,7 @@ def deploy(case, apps):
     case.source.wait_for_workloads(*apps)
 
 
-def test_requests_wait_little_longer_than_a_move_by_hand_is_down(case):
+def test_requests_wait_no_longer_than_a_move_by_hand_is_down(case):
     rounds = [(f"by-hand-{n}", f"by-migrate-{n}") for n in range(1, ROUNDS + 1)]
     deploy(case, [automatic for _, automatic in rounds])
     case.init()
@@ -141,5 +142,5 @@ def test_requests_wait_little_longer_than_a_move_by_hand_is_down(case):
         show(f"{automatic}: longest wait {by_migrate[-1]:.1f} s, {len(failed(answers))} of {len(answers)} requests failed")
         assert failed(answers) == []
     wait, down = statistics.median(by_migrate), statistics.median(by_hand)
-    show(f"longest wait with migrate {wait:.1f} s, downtime by hand {down:.1f} s: {wait / down:.2f} (limit {LIMIT})")
+    show(f"{case.target.network}: longest wait with migrate {wait:.1f} s, downtime by hand {down:.1f} s: {wait / down:.2f} (limit {LIMIT})")
     assert wait / down <= LIMIT

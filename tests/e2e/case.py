@@ -96,6 +96,10 @@ class Case(Operator):
         plan = yaml.safe_load((self.folder / "phases" / "migration.yaml").read_text())
         return 0.0 if "all-at-once" in plan else times.seconds(plan.get("connection-wait", "30s"))
 
+    def downtimes(self):
+        """Those of all apps. One excuses a failed request only if it has outlasted the wait, as it can on a busy computer."""
+        return [Outage(start, end, self.connection_wait) for of_app in announced_downtimes(self.json("history")).values() for start, end in of_app]
+
     def faults(self, lag=None):
         """What the judge has seen go wrong since the users began. A right run has none.
 

@@ -10,7 +10,7 @@ import pytest
 from portkey_migrate.commands.rehearsal import sampling
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
-from tests.e2e.site import hardware, policies, traefik
+from tests.e2e.site import cilium, hardware, policies, traefik
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
@@ -18,6 +18,8 @@ from tests.e2e.site.talos_machine import TalosMachine
 
 #: A sample has the tests of these files, four with a Talos machine, all others that need no cluster, and one more.
 WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.py")
+#: Each sample starts Cilium, and so has this test.
+CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was"
 #: Tests with these fixtures take longer than a whole sample may.
 NEVER_SAMPLED = {"argocd_home", "flux_home", "full_machines", "hard_starts", "player", "player_at_home", "longhorn_home", "three_machines", "vm"}
 RUN_ENDS = pytest.StashKey()
@@ -45,6 +47,7 @@ def pytest_collection_modifyitems(items):
         machines = sample.choose([item.nodeid for item in items if "talos" in item.fixturenames], 4, "talos")
         items[:] = [item for item in items if "talos" not in item.fixturenames or item.nodeid in machines]
         slow = [item for item in items if "clusters" in item.fixturenames and item.path.name not in WHOLE_MIGRATIONS]
+        slow = [item for item in slow if item.name != CONFINEMENT]
         quick_to_build = (item for item in slow if not {"flux", "orders", "pools"} & {*item.fixturenames})
         chosen = sample.choose(list(dict.fromkeys(map(_migration_of, quick_to_build))), 1, "e2e")
         items[:] = [item for item in items if item not in slow or _migration_of(item) in chosen]
@@ -81,13 +84,16 @@ def installed(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def clusters(site):
-    """K3s on the machine attic and Talos on cellar, each with Traefik and local-path."""
-    both = [Cluster(site.add_machine("attic", "192.168.1.10"), K3S), Cluster(site.add_machine("cellar", "192.168.1.20"), TALOS)]
-    with ThreadPoolExecutor() as threads:
-        list(threads.map(Cluster.start, both))
-    yield both
-    for cluster in both:
-        cluster.stop()
+    """K3s on the machine attic and Talos with Cilium on cellar, each with Traefik and local-path."""
+    attic, cellar = site.add_machine("attic", "192.168.1.10"), site.add_machine("cellar", "192.168.1.20")
+    both = [Cluster(attic, K3S), Cluster(cellar, TALOS, network=cilium.NETWORK)]
+    try:
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(Cluster.start, both))
+        yield both
+    finally:
+        for cluster in both:
+            cluster.stop()
 
 
 @pytest.fixture(scope="session")

@@ -44,6 +44,7 @@ DEBIAN_PACKAGES = (
     "bpftool",
     "busybox-static",
     "clang-19",
+    "conntrack",
     "containerd",
     "containernetworking-plugins",
     "crun",

@@ -1,5 +1,6 @@
-"""With the real MetalLB, the addresses of an app and of the ingress move and return. `preflight` names what cannot follow an app."""
+"""The addresses of an app and of the ingress move from MetalLB to Cilium or MetalLB, and return. `preflight` names what cannot follow an app."""
 
+import re
 import socket
 import time
 from contextlib import closing, contextmanager
@@ -10,10 +11,10 @@ from tests.e2e.case import CASES
 from tests.e2e.judge.announcements import Announcements
 from tests.e2e.judge.users import ask
 from tests.e2e.operating import PLAN_NAME
-from tests.e2e.site import metallb, traefik
-from tests.e2e.site.network import COMPUTER
+from tests.e2e.site import load_balancers, traefik
+from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.platforms import addresses_of, balanced_services
-from tests.e2e.site.waiting import wait_for
+from tests.e2e.site.waiting import Repeated, wait_for
 
 ADDRESS, INGRESS, INGRESS_OF_TALOS = "192.168.1.200", "192.168.1.202", "192.168.1.220"
 URL, BY_NAME = f"http://{ADDRESS}:8000/", "http://hub.home.arpa/"
@@ -22,7 +23,7 @@ TASK = "task move-ingress-address"
 
 @pytest.fixture
 def pools(clusters):
-    with metallb.running(dict(zip(clusters, (("192.168.1.200/30", INGRESS), ("192.168.1.220/30", INGRESS_OF_TALOS)), strict=True))):
+    with load_balancers.running(dict(zip(clusters, (("192.168.1.200/30", INGRESS), ("192.168.1.220/30", INGRESS_OF_TALOS)), strict=True))):
         yield
 
 
@@ -30,6 +31,21 @@ def pools(clusters):
 def turns(clusters, guest):
     with closing(Announcements(guest, [cluster.machine for cluster in clusters], (ADDRESS, INGRESS, INGRESS_OF_TALOS))) as announcements:
         yield announcements.turns
+
+
+@pytest.fixture
+def early_ports(clusters):
+    """The client ports whose first packet has reached a node before the rule of kube-proxy. They hang for two minutes (docs/traffic.md)."""
+    ports = set()
+
+    def look():
+        for cluster in (cluster for cluster in clusters if not cluster.has_cilium):
+            unanswered = run(*cluster.machine.enter, "conntrack", "--dump", "--protonum=tcp", "--state=SYN_SENT", f"--orig-src={COMPUTER}")
+            ports.update(int(port) for _, port in re.findall(rf"dst=({ADDRESS}|{INGRESS}) sport=(\d+) .* src=\1 ", unanswered))
+
+    looking = Repeated(look, 1)
+    yield ports
+    looking.stop()
 
 
 def by_udp():
@@ -50,7 +66,7 @@ def assert_served_by(case, node, guest):
     assert guest.call(ask, "GET", URL, patience=1).status == 0
 
 
-def test_addresses_of_an_app_and_of_the_ingress_move_and_return(pools, turns, case, guest):
+def test_addresses_of_an_app_and_of_the_ingress_move_and_return(pools, turns, early_ports, case, guest):
     case.source.patch(traefik.SERVICE, {"spec": {"loadBalancerSourceRanges": [f"{COMPUTER}/32"]}})
     case.site.set_address("hub.home.arpa", INGRESS)
     case.deploy("hub.yaml", users={URL: "hub", BY_NAME: "hub", "http://192.168.1.10:30081/": "hub"})
@@ -63,7 +79,9 @@ def test_addresses_of_an_app_and_of_the_ingress_move_and_return(pools, turns, ca
     move_the_ingress(case, guest)
     return_both(case, guest)
     assert turns == {ADDRESS: ["attic", "cellar", "attic"], INGRESS: ["attic", "cellar", "attic"], INGRESS_OF_TALOS: ["cellar"]}
-    assert (metallb.names(case.target), len(balanced_services(case.target))) == (["lan", "lan"], 1)
+    assert (load_balancers.names(case.target), len(balanced_services(case.target))) == (["lan", "lan"], 1)
+    print(f"{len(early_ports)} client ports came too early")  # noqa: T201 - pytest shows it
+    case.judge.hanging_ports = early_ports
     assert case.faults(lag={URL: 0}) == []
 
 
@@ -130,7 +148,7 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
     case.source.kubectl("apply", f"--filename={CASES / 'tangled.yaml'}")
     case.target.kubectl("create", "namespace", "other")
     case.target.kubectl("create", "service", "nodeport", "other", "--namespace=other", "--tcp=80", "--node-port=30077")
-    case.target.patch(f"{metallb.API}/ipaddresspools/lan", {"spec": {"addresses": ["192.168.1.200/30"]}})
+    load_balancers.change_pool(case.target, "192.168.1.200/30")
     wait_for("the address", lambda: addresses_of(case.source.get("/api/v1/namespaces/tangled/services/web")))
     case.init()
     try:
@@ -144,6 +162,6 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
         "app-needs-no-udp-relay": "K3s no longer answers UDP at node port 30077",
         "app-needs-no-peer-address": "tangled/game has externalTrafficPolicy Local",
         "app-needs-no-cluster-ip": "10.43.0.10 (Service kube-system/kube-dns)",
-        "target-enforces-policies": "tangled/closed would keep nobody out",
     }.items():
         assert sentence in output, f"{check} has not found it"
+    assert ("tangled/closed would keep nobody out" in output) != case.target.has_cilium, "target-enforces-policies"

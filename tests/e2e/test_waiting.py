@@ -9,14 +9,16 @@ from functools import partial
 
 import pytest
 
+from tests.e2e.callers import CALLER, call, intrude, wait_for_callers
 from tests.e2e.case import CASES
+from tests.e2e.judge import unexcused
 from tests.e2e.judge.outsiders import Outsider
 from tests.e2e.judge.users import Answer, User, ask
-from tests.e2e.site.waiting import Repeated, wait_for
+from tests.e2e.site.waiting import Repeated
 
 RATE = 10
-PATIENCE = 120  # seconds, of users and of the plan: a busy computer must not pass the limit
-CALLER, OUTSIDER, POSTGRES = 30090, 30091, 30432
+PATIENCE = 120  # seconds, of users. It is above the default `connection-wait`, so that a request fails only where the wait of the product ends
+POSTGRES = 30432
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 APART = """\
       affinity:
@@ -57,17 +59,6 @@ def greet_postgres(address):
     return Answer(sent, time.time(), 200 if reply in ("N", "S") else 0, {"reply": reply})
 
 
-def call(address, port, url, patience=PATIENCE):
-    return ask("GET", f"http://{address}:{port}/call?to={url}&patience={patience}")
-
-
-def intrude(cluster):
-    """A relay accepts a connection at once, so an outsider that may wait is seen too. It also tries `pm-to`, and the relay's own address."""
-    relays = cluster.get("/api/v1/namespaces/notes/pods?labelSelector=portkey-migrate.io/relay")["items"]
-    places = ["notes.notes:80", "pm-to-notes.notes:8080", *(f"{pod['status']['podIP']}:8080" for pod in relays)]
-    return [place for place in places if call(cluster.machine.address, OUTSIDER, f"tcp://{place}", 0.2).status == 200]
-
-
 def fail_to_move(case, app):
     """Talos refuses to put the relay on standby, which is the step after the start, or for a bridged relay the one before."""
     rule = {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["replicasets"]}
@@ -106,12 +97,14 @@ def faults(case, app, clients, moving=move):
             for user in users.values():
                 stack.callback(user.stop)
             output = action(case, app)
-        if "New connections waited up to" not in output:
+        downtimes = case.downtimes()
+        if "New connections waited up to" not in output and "That is over connection-wait" not in output:
             yield f"{action.__name__} of {app} does not say that connections waited"
         for name, user in users.items():
             who, longest = f"{action.__name__} of {app}, {name}", max(answer.ended - answer.sent for answer in user.answers)
             failed = [answer for answer in user.answers if answer.status != 200]
             print(f"{who}: {len(failed)} of {len(user.answers)} failed, longest wait {longest:.1f} s", failed[:1])  # noqa: T201 - pytest shows it
+            failed = unexcused(failed, downtimes)
             yield from (f"{who}: {fault}" for fault in (*failed[:1], *failed[1:][-1:], *user.faulty_writes()))
 
 
@@ -120,7 +113,6 @@ def prepare(case, *apps):
     case.source.wait_for_workloads(*apps)
     case.site.set_addresses([f"{app}.home.arpa" for app in apps], case.source.machine.address)
     case.init()
-    case.edit("migration.yaml", {"connection-wait": f"{PATIENCE}s"})
     for cluster in case.clusters:
         cluster.kubectl("apply", f"--filename={CASES / 'callers.yaml'}")
     for app in apps:
@@ -131,9 +123,7 @@ def prepare(case, *apps):
 def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
     case.source.kubectl("apply", f"--filename={CASES / 'notes.yaml'}", f"--filename={CASES / 'waiting.yaml'}")
     prepare(case, "notes", "postgres")
-    for address in (cluster.machine.address for cluster in case.clusters):
-        wait_for("a write of the caller", lambda address=address: ask("POST", f"http://{address}:{CALLER}/").status == 200)
-        wait_for("a call of the outsider", lambda address=address: call(address, OUTSIDER, "tcp://postgres.postgres:5432").status == 200)
+    wait_for_callers(case)
     of_notes = {
         "user": lambda address: User("http://notes.home.arpa/", address, RATE),
         "caller": lambda address: Reader(partial(call, address, CALLER, "http://notes.notes/")),
@@ -152,7 +142,6 @@ def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
 
 
 def test_users_only_wait_for_an_app_that_needs_its_database_and_avoids_its_own_labels(case):
-    """The users are slower, because this app logs in to its database for one request after the other."""
     case.source.kubectl("apply", "--filename=-", stdin=(CASES / "wiki.yaml").read_text().replace("      containers:", APART, 1))
     prepare(case, "wiki")
-    assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, rate=2)})] == []
+    assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, RATE)})] == []

@@ -64,6 +64,7 @@ class Judge:
         self.users = {url: User(url) for url in addresses}
         self._witness = Witness()
         self.has_stopped = False
+        self.hanging_ports = set()  # client ports from which a request may stay without an answer
 
     @property
     def apps(self):
@@ -91,7 +92,8 @@ class Judge:
         """`outages`: those of each URL."""
         for url, user in self.users.items():
             user.wait_for_answers()
-            if failed := unexcused(list(user.answers), outages.get(url, ())):
+            answers = [answer for answer in list(user.answers) if answer.status or answer.client_port not in self.hanging_ports]
+            if failed := unexcused(answers, outages.get(url, ())):
                 yield f"failed requests: {url} failed {len(failed)} times, from {failed[0]} to {failed[-1]}. Announced: {outages.get(url)}"
 
     def changed_answers(self):

@@ -27,6 +27,7 @@ class Answer:
     ended: float
     status: int  # 0: no answer
     content: dict
+    client_port: int = 0
 
     @property
     def node(self):
@@ -38,9 +39,15 @@ def ask(method, url, *, at=None, headers=None, body=None, patience=PATIENCE):
     sent, parts = time.time(), urlsplit(url)
     login, _, host = parts.netloc.rpartition("@")
     headers = {**({"Authorization": f"Basic {base64.b64encode(login.encode()).decode()}"} if login else {}), **(headers or {})}
+    client_port = 0
     try:
         with closing(HTTPConnection(host)) as connection:
-            connection.sock = socket.create_connection((at or parts.hostname, parts.port or PORTS[parts.scheme]), patience)
+            connection.sock = socket.socket()
+            connection.sock.settimeout(patience)
+            try:
+                connection.sock.connect((at or parts.hostname, parts.port or PORTS[parts.scheme]))
+            finally:
+                client_port = connection.sock.getsockname()[1]
             if parts.scheme == "https":
                 connection.sock = ANY_CERTIFICATE.wrap_socket(connection.sock, server_hostname=parts.hostname)
             connection.request(method, parts._replace(scheme="", netloc="").geturl() or "/", body, headers)
@@ -51,7 +58,7 @@ def ask(method, url, *, at=None, headers=None, body=None, patience=PATIENCE):
             content["location"] = response.headers["Location"]
     except (OSError, HTTPException) as error:
         status, content = 0, {"error": type(error).__name__}
-    return Answer(sent, time.time(), status, content)
+    return Answer(sent, time.time(), status, content, client_port)
 
 
 class User:

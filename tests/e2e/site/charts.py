@@ -1,7 +1,8 @@
 """A Helm repository on the operator's computer, with small charts in place of those that a plan of `migrate init` names.
 
-Traefik and local-path-provisioner are the real programs, with the manifests in `platform/`. Cilium cannot run here, so its chart has
-kube-proxy and the definitions that the plan needs. The charts of cert-manager, metrics-server and VolSync have a Pod that does nothing.
+Traefik and local-path-provisioner are the real programs, with the manifests in `platform/`. Cilium cannot load its programs in the
+user namespace of a Talos node, so its chart has kube-proxy and the definitions that the plan needs.
+The charts of cert-manager, metrics-server and VolSync have a Pod that does nothing.
 """
 
 import json

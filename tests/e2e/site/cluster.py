@@ -5,7 +5,7 @@ import secrets
 from dataclasses import dataclass
 
 from tests.e2e import programs
-from tests.e2e.site import platforms
+from tests.e2e.site import cilium, platforms
 from tests.e2e.site.cluster_api import ClusterApi
 from tests.e2e.site.network import run
 from tests.e2e.site.node import GO_SETTINGS, Node
@@ -64,9 +64,10 @@ NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-d
 class Cluster(ClusterApi):
     """The cluster whose server is a machine. Its database and its volumes are in the machine's /var, so they outlast `stop`."""
 
-    def __init__(self, machine, distribution, components=("coredns", "traefik", "local-path")):
+    def __init__(self, machine, distribution, components=("coredns", "traefik", "local-path"), network="kube-proxy"):
         super().__init__(machine.name, machine.address, machine.folder / distribution.name)
         self.machine, self.distribution, self._components = machine, distribution, components
+        self.network, self.has_cilium = network, network == "cilium"
         self._token = secrets.token_hex(16)
         self._session.headers["Authorization"] = f"Bearer {self._token}"
         self._controllers = []
@@ -96,7 +97,7 @@ class Cluster(ClusterApi):
             "ca.crt",
         )
         addresses = ("127.0.0.1", self.machine.address, self.distribution.service_network.removesuffix("0") + "1")
-        names = f"subjectAltName={''.join(f'IP:{address},' for address in addresses)}DNS:kubernetes.default.svc"
+        names = f"subjectAltName={''.join(f'IP:{address},' for address in addresses)}DNS:localhost,DNS:kubernetes.default.svc"
         signed = ("-CA", "ca.crt", "-CAkey", "ca.key", "-addext", names, "-addext", "basicConstraints=CA:FALSE")
         openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=kube-apiserver", *signed, "-keyout", "server.key", "-out", "server.crt")
         openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "accounts.key")
@@ -138,6 +139,7 @@ class Cluster(ClusterApi):
             allow_privileged="true",
             authorization_mode="Node,RBAC",
             client_ca_file=folder / "ca.crt",
+            enable_aggregator_routing=str(self.has_cilium).lower(),  # Cilium serves cluster IPs only in the control group of the node
             enable_priority_and_fairness="false",
             etcd_servers="http://127.0.0.1:2379",
             kubelet_client_certificate=folder / "server.crt",
@@ -163,7 +165,11 @@ class Cluster(ClusterApi):
         self._start_server("kube-controller-manager", "--allocate-node-cidrs", cluster_cidr=pods, **shared, **keys)
         self._start_server("kube-scheduler", **shared)
         self._own_node.start()
-        self._controllers = [Repeated(lambda: platforms.assign_load_balancers(self), 0.5), Repeated(PodNetwork(self, pods).connect, 0.5)]
+        self._controllers = [Repeated(lambda: platforms.assign_load_balancers(self), 0.5)]
+        if self.has_cilium:
+            cilium.install(self)
+        else:
+            self._controllers.append(Repeated(PodNetwork(self, pods).connect, 0.5))
         platforms.install(self, self._components)
         wait_for(f"the node {self.machine.name}", lambda: self.get("/api/v1/nodes")["items"])
         role = {"node-role.kubernetes.io/control-plane": "true" if self.distribution == K3S else ""}

@@ -212,6 +212,23 @@ def _argocd_image(name):
     return _manifest([_busybox(), layer.store()], ["ARGOCD_GPG_ENABLED=false", "ARGOCD_LOG_FORMAT=text", "GOGC=300"])
 
 
+def _cilium_image(_name):
+    """The agent compiles its programs for the kernel when it starts, and the chart runs scripts of the release."""
+    layer, release = Layer(), programs.find("cilium-agent").parent
+    for program in ("cilium-agent", "cilium-dbg", "cilium-health-responder"):
+        layer.copy(programs.find(program), to=f"usr/bin/{program}")
+    layer.copy(programs.find("cilium-cni"), to="opt/cni/bin/cilium-cni")
+    layer.copy("/usr/lib/cni/loopback", to="cni/loopback")
+    layer.copy("/usr/bin/clang-19", to="usr/bin/clang")
+    layer.copy("/usr/bin/mount")
+    layer.copy_iptables()
+    for script in release.glob("*.sh"):
+        layer.add(script.name, script.read_bytes())
+    for source in release.glob("bpf/**/*.[ch]"):
+        layer.copy(source, to=Path("var/lib/cilium", source.relative_to(release)))
+    return _manifest([_debian(), layer.store()], ["GOGC=300"])
+
+
 RECIPES = {
     "argocd": _argocd_image,
     "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
@@ -222,7 +239,9 @@ RECIPES = {
     "cloudnative-pg": _cloudnative_pg_image,
     "mirrored-coredns": lambda _name: _program_image("coredns"),
     "coredns": _coredns_image,
-    "cilium": lambda _name: _kubernetes_image("kube-proxy"),
+    "cilium-double": lambda _name: _kubernetes_image("kube-proxy"),
+    "cilium-operator-generic": _program_image,
+    "cilium": _cilium_image,
     **dict.fromkeys(("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"), _kubernetes_image),
     **dict.fromkeys(("kustomize-controller", "local-path-provisioner", "restic", "traefik"), _program_image),
 }

@@ -52,6 +52,13 @@ def is_private_network():
     return os.getppid() == 1 and [name for _, name in socket.if_nameindex() if name.startswith(("eth", "en", "wl"))] == []
 
 
+def kernel_settings():
+    """Those that can be set and hold for the whole computer. `ns_last_pid` is a counter, and the kernel lowers the rate of `perf` by itself."""
+    files = (file for group in ("fs", "kernel", "vm") for file in Path("/proc/sys", group).rglob("*") if file.is_file())
+    settings = (file for file in files if file.stat().st_mode & 0o644 == 0o644 and file.name not in ("ns_last_pid", "perf_event_max_sample_rate"))
+    return {str(file): file.read_text() for file in settings}
+
+
 class Host:
     """A computer that runs servers. The output of each is in `logs/`."""
 
@@ -158,6 +165,7 @@ class Site:
     def __init__(self, folder):
         self.folder, self.logs = folder, folder / "logs"
         self.logs.mkdir()
+        self.first_kernel_settings = kernel_settings()
         self.computer = Host("computer", COMPUTER, folder / "computer", self.logs)
         self._machines, self._servers, self._names = [], [], {}
         ip([], "link set lo up", "link add lan up type bridge", "link add storage up type bridge", f"address add {COMPUTER}/24 dev lan")

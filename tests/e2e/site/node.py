@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 from tests.e2e import programs
+from tests.e2e.site import cilium, control_groups
 from tests.e2e.site.network import COMPUTER, SYSTEM_PATH
 
 #: The servers collect their garbage less often, which saves processor time for a few hundred MiB.
@@ -19,7 +20,7 @@ sandbox_image = "registry.k8s.io/pause:3.10"
 disable_cgroup = true
 disable_apparmor = true
 restrict_oom_score_adj = true
-cni = {{ bin_dir = "/usr/lib/cni", conf_dir = "{folder}/cni" }}
+cni = {{ bin_dir = "{plugins}", conf_dir = "{plugin_settings}" }}
 registry = {{ config_path = "{folder}/registries" }}
 [plugins."io.containerd.grpc.v1.cri".containerd]
 snapshotter = "overlayfs"
@@ -88,16 +89,23 @@ class Node:
         self._folder = machine.folder / "node"
         self.cni_folder = self._folder / "cni"
         self.starts = 0
+        self.control_group = None  # while it runs with Cilium
 
     def start(self):
         shutil.rmtree(self._folder, ignore_errors=True)
         self.cni_folder.mkdir(parents=True)
         self.starts += 1
         command = _prepare(self._cluster, self.machine, self._folder)
+        if self._cluster.has_cilium:
+            self.control_group = control_groups.create()
+            command = ["sh", "-c", 'echo 0 >"$0/cgroup.procs" && exec unshare --cgroup "$@"', self.control_group, *command]
         self.machine.start("node", command, {"PATH": f"{programs.find('kubelet').parent}:{SYSTEM_PATH}", **GO_SETTINGS})
 
     def stop(self):
         self.machine.stop("node")
+        if self.control_group is not None:
+            control_groups.remove(self.control_group)
+            self.control_group = None
 
     @property
     def runs(self):
@@ -107,8 +115,9 @@ class Node:
 def _prepare(cluster, machine, folder):
     """Writes the files of a node, and returns the command that runs it."""
     distribution = cluster.distribution
+    plugins, plugin_settings = (cilium.PLUGINS, cilium.PLUGIN_SETTINGS) if cluster.has_cilium else ("/usr/lib/cni", folder / "cni")
     files = {
-        "containerd.toml": CONTAINERD.format(folder=folder),
+        "containerd.toml": CONTAINERD.format(folder=folder, plugins=plugins, plugin_settings=plugin_settings),
         "crun": '#!/bin/sh\nexec /usr/bin/crun --cgroup-manager=disabled "$@"\n',
         "bin/mount": MOUNT.format(file_server=file_server(cluster)),
         "registries/_default/hosts.toml": f'[host."http://{COMPUTER}:5000"]\ncapabilities = ["pull", "resolve"]\n',
@@ -127,4 +136,5 @@ def _prepare(cluster, machine, folder):
         (machine.var / "run").symlink_to("/run")
     namespaces = ["unshare", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc"]
     kubelet = [f"--kubeconfig={cluster.kubeconfig}", f"--node-ip={machine.address}", f"--node-labels={distribution.node_label}"]
-    return [*namespaces, Path(__file__).with_name("node.sh"), machine.name, machine.var, folder, machine.logs, *kubelet, *distribution.version_flags]
+    node = [Path(__file__).with_name("node.sh"), machine.name, machine.var, folder, machine.logs, cluster.network]
+    return [*namespaces, *node, *kubelet, *distribution.version_flags]

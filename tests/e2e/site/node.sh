@@ -1,9 +1,9 @@
 #!/bin/bash
-# The first process of a node, in namespaces of its own: node.sh NAME VAR CONFIGURATION LOGS [ARGUMENTS OF THE KUBELET]
-# It mounts the node's files, and keeps containerd, the kubelet and kube-proxy running. All Pods end with it.
+# The first process of a node, in namespaces of its own: node.sh NAME VAR CONFIGURATION LOGS NETWORK [ARGUMENTS OF THE KUBELET]
+# It mounts the node's files, and keeps containerd, the kubelet and, unless NETWORK is cilium, kube-proxy running. All Pods end with it.
 set -eu
-name=$1 var=$2 configuration=$3 logs=$4
-shift 4
+name=$1 var=$2 configuration=$3 logs=$4 network=$5
+shift 5
 echo "$name" >/proc/sys/kernel/hostname
 mount --make-rshared /
 mount -t tmpfs -o mode=755 tmpfs /run
@@ -20,6 +20,17 @@ done
 mount -t proc proc /run/proc
 mount --bind -o ro /proc/sys /proc/sys
 mount --bind /run/proc/sys/net /proc/sys/net
+if [ "$network" = cilium ]; then
+    # The chart mounts these settings for writing, so the node has plain copies of them. Those that only start an action cannot be read.
+    cp --recursive /proc/sys/kernel /run/kernel 2>/dev/null || true
+    mount --bind /run/kernel /proc/sys/kernel
+    # The node has a cgroup namespace, so this shows only its own group. The root of all groups has no type.
+    mkdir -p /run/cilium/cgroupv2
+    mount -t cgroup2 cgroup2 /run/cilium/cgroupv2
+    test -e /run/cilium/cgroupv2/cgroup.type
+    mount -t bpf bpf /sys/fs/bpf
+    iptables -t nat -A OUTPUT -d 127.0.0.1 -p tcp --dport 7445 -j REDIRECT --to-ports 6443 # in place of Talos' KubePrism
+fi
 for setting in kernel/panic=10 kernel/panic_on_oops=1 vm/overcommit_memory=1; do # the kubelet does not start with other values
     file=/run/$(basename "${setting%=*}")
     echo "${setting#*=}" >"$file"
@@ -36,5 +47,5 @@ keep_running() {
 keep_running containerd --config "$configuration/containerd.toml" &
 until [ -S /run/containerd/containerd.sock ]; do sleep 0.1; done
 PATH=$configuration/bin:$PATH keep_running kubelet --config "$configuration/kubelet.json" --hostname-override "$name" "$@" &
-keep_running kube-proxy --config "$configuration/kube-proxy.json" --hostname-override "$name" &
+[ "$network" = cilium ] || keep_running kube-proxy --config "$configuration/kube-proxy.json" --hostname-override "$name" &
 wait

@@ -120,5 +120,6 @@ class Enforcer:
 def enforced(clusters):
     with ExitStack() as stack:
         for cluster in clusters:
-            stack.callback(Enforcer(cluster).stop)
+            if not cluster.has_cilium:  # which enforces them itself
+                stack.callback(Enforcer(cluster).stop)
         yield

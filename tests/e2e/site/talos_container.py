@@ -1,12 +1,11 @@
 """Talos' machined in container mode. Its root is an ordinary user of this computer, to whom the kernel refuses its clock, modules and settings."""
 
 import os
-import tempfile
 from pathlib import Path
 
-from tests.e2e.site.network import COMPUTER, Host, ip, run
+from tests.e2e.site import control_groups
+from tests.e2e.site.network import COMPUTER, Host, ip
 from tests.e2e.site.talos_root import FILES, FIRST_ID, container_root
-from tests.e2e.site.waiting import wait_for
 
 IDS = 100_000  # Talos runs the scheduler as user 65536
 
@@ -32,9 +31,7 @@ class TalosContainer:
             card.plug_in(name, keeper)
         ip(self.enter, "link set lo up", *network)
 
-        hierarchy = run("findmnt", "--types=cgroup2", "--first-only", "--noheadings", "--output=TARGET").strip()
-        self._cgroup = Path(tempfile.mkdtemp(prefix="portkey-migrate-", dir=hierarchy))
-        self._cgroup.chmod(0o755)
+        self._cgroup = control_groups.create()
         self.disk.mkdir(exist_ok=True)
         for path in (self.disk, self._cgroup, *(self._cgroup / f"cgroup.{name}" for name in ("procs", "subtree_control", "threads"))):
             os.chown(path, FIRST_ID, FIRST_ID)
@@ -49,6 +46,4 @@ class TalosContainer:
         self.enter = ["false"]
         ip([], *(f"link delete {card.port}" for card in self._cards))
         self._host.stop_all()
-        (self._cgroup / "cgroup.kill").write_text("1")
-        wait_for("the end of Talos' processes", lambda: "populated 0" in (self._cgroup / "cgroup.events").read_text())
-        run("find", self._cgroup, "-type", "d", "-delete")
+        control_groups.remove(self._cgroup)

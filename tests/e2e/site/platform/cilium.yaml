@@ -22,7 +22,7 @@ spec:
       tolerations: [{operator: Exists}]
       containers:
       - name: cilium-agent
-        image: quay.io/cilium/cilium:v{{ .Chart.Version }}
+        image: quay.io/cilium/cilium-double:v{{ .Chart.Version }}
         args:
         - --conntrack-max-per-core=0
         - --conntrack-tcp-timeout-close-wait=0

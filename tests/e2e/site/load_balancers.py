@@ -1,4 +1,4 @@
-"""The real controller and speaker of MetalLB in place of ServiceLB. They run on the machine of each cluster, without the webhook."""
+"""Real load balancers in place of ServiceLB: Cilium's own where it runs, and else MetalLB, on the machine of the cluster and without its webhook."""
 
 import json
 from contextlib import ExitStack, contextmanager
@@ -8,19 +8,35 @@ import yaml
 
 from tests.e2e import programs
 from tests.e2e.site import platforms, traefik
-from tests.e2e.site.network import run
 from tests.e2e.site.node import GO_SETTINGS
 from tests.e2e.site.waiting import wait_for
 
 NAMESPACE = "kube-system"
 API = f"/apis/metallb.io/v1beta1/namespaces/{NAMESPACE}"
-UNANSWERED_SYN = "net.netfilter.nf_conntrack_tcp_timeout_syn_sent"
 KINDS = {"IPAddressPool": "ipaddresspools", "L2Advertisement": "l2advertisements"}
+KINDS_OF_CILIUM = "ciliumloadbalancerippools,ciliuml2announcementpolicies"
 
 
 def names(cluster):
     """Of its pools and advertisements."""
-    return [found["metadata"]["name"] for plural in KINDS.values() for found in cluster.get(f"{API}/{plural}")["items"]]
+    kinds = KINDS_OF_CILIUM if cluster.has_cilium else ",".join(KINDS.values())
+    return cluster.kubectl("get", kinds, f"--namespace={NAMESPACE}", "--output=jsonpath={.items[*].metadata.name}").split()
+
+
+def change_pool(cluster, network):
+    if cluster.has_cilium:
+        cluster.patch("/apis/cilium.io/v2/ciliumloadbalancerippools/lan", {"spec": {"blocks": [{"cidr": network}]}})
+    else:
+        cluster.patch(f"{API}/ipaddresspools/lan", {"spec": {"addresses": [network]}})
+
+
+def _start_cilium(cluster, network, stack):
+    """With the objects of the shipped plan."""
+    pool, policy = yaml.safe_load_all((programs.REPOSITORY / "talos" / "load-balancer.yaml").read_text())
+    pool["spec"]["blocks"] = [{"cidr": network}]
+    stack.callback(cluster.kubectl, "delete", KINDS_OF_CILIUM, "--all")
+    for manifest in (pool, policy):
+        cluster.kubectl("create", "--filename=-", stdin=json.dumps({**manifest, "metadata": {"name": "lan"}}))
 
 
 def _definitions():
@@ -31,17 +47,13 @@ def _definitions():
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": definitions})
 
 
-def _start(cluster, network, stack):
+def _start_metallb(cluster, network, stack):
     cluster.kubectl("create", "--validate=false", "--filename=-", stdin=_definitions())
     stack.callback(cluster.kubectl, "delete", "--filename=-", stdin=_definitions())
     cluster.kubectl("wait", "--for=condition=Established", "--timeout=240s", "--filename=-", stdin=_definitions())
     for kind, spec in (("IPAddressPool", {"addresses": [network]}), ("L2Advertisement", {"ipAddressPools": ["lan"]})):
         manifest = {"apiVersion": "metallb.io/v1beta1", "kind": kind, "metadata": {"name": "lan"}, "spec": spec}
         cluster.request("POST", f"{API}/{KINDS[kind]}", manifest).raise_for_status()
-    # A SYN that comes between the announcement and the rule of kube-proxy leaves an entry without NAT. For two minutes, that would also catch a
-    # later connection which gets the same port by chance.
-    run(*cluster.machine.enter, "sysctl", f"{UNANSWERED_SYN}=1")
-    stack.callback(run, *cluster.machine.enter, "sysctl", f"{UNANSWERED_SYN}=120")
     # The speaker needs a Pod only as the owner of its reports.
     pod = cluster.get(f"/api/v1/namespaces/{NAMESPACE}/pods")["items"][0]["metadata"]["name"]
     for program, options in {
@@ -66,7 +78,7 @@ def running(pools):
             as_before = {"type": "LoadBalancer", "loadBalancerIP": None, "loadBalancerSourceRanges": None}
             stack.callback(cluster.patch, traefik.SERVICE, {"spec": as_before})
             stack.callback(cluster.request, "DELETE", f"/api/v1/namespaces/{NAMESPACE}/services/pm-ingress-address")
-            _start(cluster, network, stack)
+            (_start_cilium if cluster.has_cilium else _start_metallb)(cluster, network, stack)
         for cluster, (_, address) in pools.items():
             _wait_for_traefik(cluster, address)
         yield

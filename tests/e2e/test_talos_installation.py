@@ -244,6 +244,18 @@ def test_a_control_plane_waits_for_its_bootstrap_and_takes_only_one(conversion, 
     assert "AlreadyExists" in bootstrap()
 
 
+def test_machine_without_the_folder_of_etcd_has_no_data(conversion, talos, machine):
+    """`talosctl etcd leave` deletes that folder."""
+    move = conversion()
+    move.start_iso()
+    move.install()
+    folder = talos.var / "lib/etcd"
+    wait_for("the folder of etcd", folder.exists)
+    folder.rmdir()
+    assert not move.context.systems["talos"].has_etcd_data(machine.address)
+    assert not folder.exists()
+
+
 def test_a_kubernetes_that_talos_does_not_support_is_refused_and_nothing_is_erased(conversion, talos):
     move = conversion({"kubernetes": "v1.38.0"})
     move.start_iso()

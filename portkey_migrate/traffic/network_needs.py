@@ -8,8 +8,8 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.network.network_policies import peers
-from portkey_migrate.apps.network.plugins import CILIUM, policy_enforcer
+from portkey_migrate.apps.network.network_policies import Manifest, peers, pod_keys
+from portkey_migrate.apps.network.plugins import CILIUM, UNSEEN_BY_CILIUM, policy_enforcer
 from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -99,11 +99,23 @@ def _network(manifest: Mapping[str, Any] | None, path: str) -> IPv4Network | Non
     return ipv4_network(str(value_at(manifest, path)))
 
 
-def _names_pods_or_nodes(policy: str, context: Context) -> bool:
-    """Whether an `ipBlock` of the policy NAMESPACE/NAME has addresses of either cluster."""
+def _read_otherwise_by_cilium(names: Sequence[str], context: Context) -> Iterator[tuple[str, str]]:
+    """What Cilium does not match in the policies NAMESPACE/NAME, each with its remedy."""
+    policies = {name: find(Ref("source", "NetworkPolicy", *name.split("/")), context) or {} for name in names}
+    if blocks := [name for name, policy in policies.items() if _names_pods_or_nodes(policy, context)]:
+        fix = "if it has to admit Pods, such as DNS, add selectors. For nodes and the API server, give Cilium `policyCIDRMatchMode: nodes`"
+        yield f"an ipBlock of {listed(blocks)} covers Pods or nodes, which Cilium does not match by their addresses", fix
+    for name, policy in policies.items():
+        if keys := sorted(key for key in pod_keys(policy) if key.startswith(UNSEEN_BY_CILIUM)):
+            fix = "select these Pods by other labels, or the policy admits and refuses other callers than on K3s"
+            yield f"{name} selects Pods by {listed(keys)}, which Cilium does not see", fix
+
+
+def _names_pods_or_nodes(policy: Manifest, context: Context) -> bool:
+    """Whether an `ipBlock` of a policy has addresses of either cluster."""
     nodes = [node for side in context.sides for node in context.list(side, "Node")]
     own = [_network(node, "spec.podCIDR") for node in nodes] + [ipv4_network(address_of(node)) for node in nodes]
-    blocks = (peer["ipBlock"] for peer in peers(find(Ref("source", "NetworkPolicy", *policy.split("/")), context) or {}) if "ipBlock" in peer)
+    blocks = (peer["ipBlock"] for peer in peers(policy) if "ipBlock" in peer)
     ranges = ([*filter(None, map(ipv4_network, (block["cidr"], *(block.get("except") or ()))))] for block in blocks)
     return any(part and part.overlaps(whole) and not any(map(part.subnet_of, excepted)) for whole, *excepted in filter(None, ranges) for part in own)
 
@@ -189,9 +201,8 @@ def target_enforces_policies(context: Context) -> CheckResult:
     if enforcer is None:
         return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
     if enforcer:
-        if enforcer == CILIUM and (blocks := [name for name in policies if _names_pods_or_nodes(name, context)]):
-            fix = "if it has to admit Pods, such as DNS, add selectors. For nodes and the API server, give Cilium `policyCIDRMatchMode: nodes`"
-            return warn(f"an ipBlock of {listed(blocks)} covers Pods or nodes, which Cilium does not match by their addresses", fix, cluster="target")
+        if enforcer == CILIUM and (differences := dict(_read_otherwise_by_cilium(policies, context))):
+            return warn("; ".join(differences), dict.fromkeys(differences.values()), cluster="target")
         return ok(f"{enforcer} runs on Talos", value=0, threshold=0, cluster="target")
     fix = "install Cilium or Calico. From Talos 1.13, Flannel enforces policies with `kubeNetworkPoliciesEnabled`"
     what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(policies)} would keep nobody out"

@@ -5,10 +5,17 @@ from __future__ import annotations
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.model.relays import OF_ONE_POD
 
 CILIUM = "cilium"
 #: Words in the images of the programs that enforce NetworkPolicies.
 _ENFORCERS = (CILIUM, "calico", "kube-router", "kube-network-policies", "antrea", "kube-ovn", "weave-npc")
+#: No policy matches a label of a Pod that begins in one of these ways (facts/cilium#labels-that-policies-do-not-see).
+UNSEEN_BY_CILIUM = (
+    *(*OF_ONE_POD, "pod-template-hash", "pod-template-generation", "controller-revision-hash"),
+    *("controller-uid", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-completion-index"),
+    *("kubernetes.io", "beta.kubernetes.io", "topology.kubernetes.io", "io.kubernetes", "k8s.io", "annotation", "etcd_node"),
+)
 
 
 def policy_enforcer(context: Context, side: str) -> str | None:

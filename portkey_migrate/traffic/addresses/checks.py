@@ -9,6 +9,7 @@ from portkey_migrate.apps.network.route_addresses import published_addresses, re
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.model import CLUSTERS, OpenPort, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn
@@ -87,7 +88,7 @@ def _with_external_addresses(context: Context, result: CheckResult) -> CheckResu
         return result
     what = f"Cilium on Talos may announce the external IP {listed(addresses)}, and so take it from the machine that has it"
     fix = "remove `externalIPs` from the manifest of the Service, or `externalIPs: true` from the CiliumL2AnnouncementPolicy of Talos"
-    if policies is not None and (inventory.deployed_by or (inventory.applications and context.uses("target", "argocd"))):
+    if policies is not None and (inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD))):
         return block(what, fix, value=len(addresses), threshold=0, cluster="both")
     return warn(f"{result.message}; {what}", filter(None, (result.fix, fix)), **result.values)
 

@@ -11,6 +11,7 @@ from typing import ClassVar
 
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.network.network_policies import Manifest, applies_to, is_other_policy, policies_of, restricts_callers
+from portkey_migrate.apps.network.plugins import UNSEEN_BY_CILIUM, may_have_cilium
 from portkey_migrate.apps.storage import helper_pods
 from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, OWNERS
 from portkey_migrate.core.cluster.context import Context, begun_apps
@@ -91,7 +92,10 @@ class MakeToPolicy(Policy):
     kind = "to-policy"
 
     def sent_only(self, context: Context) -> Fields:
-        selector = {"matchLabels": {**self.relay.labels, **self.relay.selector}, "matchExpressions": [NOT_A_RELAY]}
+        """With Cilium it admits the entrance to all Pods of a StatefulSet, and only `pm-to` tells them apart."""
+        unseen = UNSEEN_BY_CILIUM if may_have_cilium(context, self.side) else ()
+        labels = {key: value for key, value in {**self.relay.labels, **self.relay.selector}.items() if not key.startswith(unseen)}
+        selector = {"matchLabels": labels, "matchExpressions": [NOT_A_RELAY]}
         return self._fields(self._guards(context), selector, ingress=self._from_entrance())
 
 

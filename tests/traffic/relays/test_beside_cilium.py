@@ -1,15 +1,20 @@
 """What a cluster gets only if it has Cilium. `tests/e2e/test_waiting.py` shows why."""
 
 import base64
+from dataclasses import replace
 
 import pytest
 
 from portkey_migrate.core.model import Observation
+from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.relays import haproxy
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntranceSecret
 from portkey_migrate.traffic.relays.open_connections import keep_connections
-from tests.support.manifests import website, workload
+from portkey_migrate.traffic.relays.policies import MakeToPolicy
+from tests.support.manifests import manifest, website, workload
 from tests.support.two_clusters import TwoClusters, controller
+
+ONE_POD = {"app": "wiki", "statefulset.kubernetes.io/pod-name": "wiki-0"}
 
 
 @pytest.fixture
@@ -31,3 +36,16 @@ def test_a_service_selects_the_relay_and_another_the_app_in_every_state(context)
         ("target", "pm-relay-wiki"): {"portkey-migrate.io/relay": "wiki"},
         ("target", "pm-app-wiki"): {"app": "wiki"},
     }
+
+
+def test_the_entrance_is_admitted_by_labels_that_cilium_sees(context):
+    relay = replace(context.inventory.relays[0], selector=ONE_POD)
+    assert [MakeToPolicy(side, relay).sent_only(context)["spec"]["podSelector"]["matchLabels"] for side in SIDES] == [ONE_POD, {"app": "wiki"}]
+
+
+@pytest.mark.parametrize(("labels", "verdict"), [(ONE_POD, "warn"), ({"app.kubernetes.io/name": "wiki"}, "ok")])
+def test_a_policy_with_a_label_that_cilium_does_not_see_is_named(context, labels, verdict):
+    context.systems["source"].put(manifest("NetworkPolicy/wiki/closed", {"podSelector": {"matchLabels": labels}}))
+    context.inventory = replace(context.inventory, owned=("NetworkPolicy/wiki/closed",))
+    result = check_by_id("target-enforces-policies").run(context)
+    assert (result.verdict, "wiki/closed selects Pods by statefulset" in result.message) == (verdict, verdict == "warn")

@@ -50,3 +50,4 @@ def test_chart_is_installed_from_its_download_and_a_failed_release_is_not_done(c
     advance("install-greeting", 0, text="good evening", port=80)
     assert release()[2:] == ["deployed"]
     server.shutdown()
+    server.server_close()

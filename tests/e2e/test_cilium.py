@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from portkey_migrate.core.model.versions import VERSIONS
 from tests.e2e import programs
 from tests.e2e.callers import CALLER, OUTSIDER, call, intrude, wait_for_callers
 from tests.e2e.case import CASES
@@ -32,6 +33,7 @@ def test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was(site, clus
     target = clusters[1]
     (node,) = target.nodes
     status = " ".join(cilium.in_agent(target, "cilium-dbg", "status", "--verbose").split())
+    assert f"Ok {VERSIONS['cilium'].proposed}" in status
     assert "KubeProxyReplacement: True" in status
     assert "Socket LB Coverage: Full" in status
     assert "KUBE-SERVICES" not in run(*node.enter, "iptables-save")

@@ -23,7 +23,7 @@ VERSIONS = {
     "helm": Versions("v4.2.0", has_run="v4.2.0"),
     "argo-cd": Versions("9.5.21", has_run="9.5.21", program="3.4.3"),
     "cert-manager": Versions("v1.19.3"),
-    "cilium": Versions("1.20.5"),
+    "cilium": Versions("1.20.5", has_run="1.20.5"),
     "csi-driver-nfs": Versions("4.13.0"),
     "external-secrets": Versions("0.20.4"),
     "flux2": Versions("2.19.1", program="2.9.5"),

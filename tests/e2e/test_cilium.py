@@ -33,7 +33,7 @@ def test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was(site, clus
     target = clusters[1]
     (node,) = target.nodes
     status = " ".join(cilium.in_agent(target, "cilium-dbg", "status", "--verbose").split())
-    assert f"Ok {VERSIONS['cilium'].proposed}" in status
+    assert cilium.in_agent(target, "cilium-agent", "--version").split()[1] == VERSIONS["cilium"].proposed
     assert "KubeProxyReplacement: True" in status
     assert "Socket LB Coverage: Full" in status
     assert "KUBE-SERVICES" not in run(*node.enter, "iptables-save")

@@ -174,7 +174,8 @@ class Cluster(ClusterApi):
         wait_for(f"the node {self.machine.name}", lambda: self.get("/api/v1/nodes")["items"])
         role = {"node-role.kubernetes.io/control-plane": "true" if self.distribution == K3S else ""}
         self.patch(f"/api/v1/nodes/{self.machine.name}", {"metadata": {"labels": role}})
-        self.wait_for_workloads("kube-system", self.distribution.storage_namespace)
+        # Cilium compiles its programs at each start, which takes minutes on a busy computer.
+        self.wait_for_workloads("kube-system", self.distribution.storage_namespace, seconds=900)
 
     def stop(self):
         """Ends the control plane, the server's node and its Pods at once, as a power cut would."""

@@ -72,14 +72,14 @@ class ClusterApi:
         """The Deployments and StatefulSets of a namespace."""
         return [item for kind in ("deployments", "statefulsets") for item in self.get(f"/apis/apps/v1/namespaces/{namespace}/{kind}")["items"]]
 
-    def wait_for_workloads(self, *namespaces):
+    def wait_for_workloads(self, *namespaces, seconds=240):
         def is_ready(workload):
             status = workload["status"]
             is_current = status.get("observedGeneration") == workload["metadata"]["generation"]
             return is_current and status.get("readyReplicas", 0) == status.get("replicas", 0) == workload["spec"]["replicas"]
 
         for namespace in namespaces:
-            wait_for(f"the Pods of {namespace} on {self.name}", lambda namespace=namespace: all(map(is_ready, self.workloads(namespace))))
+            wait_for(f"the Pods of {namespace} on {self.name}", lambda namespace=namespace: all(map(is_ready, self.workloads(namespace))), seconds)
 
     def volume_folder(self, namespace, claim):
         """The folder of this computer that holds the files of a claim."""

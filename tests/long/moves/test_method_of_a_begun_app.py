@@ -48,7 +48,7 @@ def test_rollback_removes_everything_after_the_app_was_removed_from_the_plan(ope
     operator.change_plan(", { app: notes }", "", "1-apps.yaml")
     rollback = operator.run_command("rollback", "all", "-y")
     assert (rollback.code, remaining_differences(operator)) == (0, []), rollback.err
-    assert operator.states()["app/notes"] == "planned"
+    assert "app/notes" not in operator.states(), "screens list a removed app until it is back at its beginning"
 
 
 def test_operator_is_told_that_the_new_method_is_not_used_yet(operator: LabOperator) -> None:

@@ -46,7 +46,7 @@ def test_users_do_not_notice_that_a_drain_takes_the_entrance_to_a_new_node(case,
     talos.kubectl("cordon", "cellar")
     talos.kubectl("rollout", "restart", "deployment/blog", "--namespace=blog")
     talos.kubectl("rollout", "restart", "deployment/coredns", "--namespace=kube-system")
-    talos.wait_for_workloads("blog", "kube-system")
+    talos.wait_for_workloads("blog", "kube-system", seconds=900)  # Cilium compiles its programs on the new node
 
     talos.kubectl("drain", "cellar", *DRAIN)
     talos.wait_for_workloads("pm-entrance", "kube-system")

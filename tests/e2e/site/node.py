@@ -118,6 +118,7 @@ def _prepare(cluster, machine, folder):
     plugins, plugin_settings = (cilium.PLUGINS, cilium.PLUGIN_SETTINGS) if cluster.has_cilium else ("/usr/lib/cni", folder / "cni")
     files = {
         "containerd.toml": CONTAINERD.format(folder=folder, plugins=plugins, plugin_settings=plugin_settings),
+        "api-server": cluster.url.removeprefix("https://"),
         "crun": '#!/bin/sh\nexec /usr/bin/crun --cgroup-manager=disabled "$@"\n',
         "bin/mount": MOUNT.format(file_server=file_server(cluster)),
         "registries/_default/hosts.toml": f'[host."http://{COMPUTER}:5000"]\ncapabilities = ["pull", "resolve"]\n',

@@ -29,7 +29,9 @@ if [ "$network" = cilium ]; then
     mount -t cgroup2 cgroup2 /run/cilium/cgroupv2
     test -e /run/cilium/cgroupv2/cgroup.type
     mount -t bpf bpf /sys/fs/bpf
-    iptables -t nat -A OUTPUT -d 127.0.0.1 -p tcp --dport 7445 -j REDIRECT --to-ports 6443 # in place of Talos' KubePrism
+    # In place of Talos' KubePrism, which offers the API server on each node.
+    iptables -t nat -A OUTPUT -d 127.0.0.1 -p tcp --dport 7445 -j DNAT --to-destination "$(cat "$configuration/api-server")"
+    iptables -t nat -A POSTROUTING -s 127.0.0.1 -o eth0 -j MASQUERADE
 fi
 for setting in kernel/panic=10 kernel/panic_on_oops=1 vm/overcommit_memory=1; do # the kubelet does not start with other values
     file=/run/$(basename "${setting%=*}")

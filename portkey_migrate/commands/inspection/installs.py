@@ -133,7 +133,7 @@ def _version_doubt(release: Release) -> str:
 def _comment(release: Release) -> str:
     notes = [release.component.why]
     if release.workloads and release.program not in ("", release.running):
-        notes.append(f"version {release.program}, because no chart with {release.running or 'the version'} of K3s is known")
+        notes.append(f"this chart runs {release.program}, because no chart with {release.running or 'the version'} of K3s is known")
     if release.is_built_by_k3s:
         notes.append("without its schema, the chart ignores outdated values, as on K3s")
     return "; ".join(filter(None, notes))

@@ -150,7 +150,8 @@ class Finisher:
             return
         moved = [inventory for app in self._apps() if isinstance(inventory := context.migration.recorded(app.id), AppInventory) and inventory.relays]
         ports = (port for inventory in moved for port in inventory.open_ports if port.node_port or not port.moves)
-        if named := [f"{port.namespace}/{port.service}:{port.port}" for port in ports]:
+        numbers = ((port, port.port if port.addresses and not port.moves else port.node_port or port.port) for port in ports)
+        if named := [f"{port.namespace}/{port.service}:{number}" for port, number in numbers]:
             yield f"Clients that reach these ports at an address of K3s are cut off: {listed(named, _SHOWN)}"
         if moved and self.plan.leave_behind:
             yield "What the plan leaves behind on K3s cannot call the moved apps there any more"

@@ -8,11 +8,13 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.network.network_policies import Manifest, peers, pod_keys
-from portkey_migrate.apps.network.plugins import CILIUM, UNSEEN_BY_CILIUM, policy_enforcer
+from portkey_migrate.apps.network.network_policies import Manifest, allows_calls_by_labels, peers, pod_keys
+from portkey_migrate.apps.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels, policy_enforcer
+from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -99,12 +101,22 @@ def _network(manifest: Mapping[str, Any] | None, path: str) -> IPv4Network | Non
     return ipv4_network(str(value_at(manifest, path)))
 
 
+def _policies_of_callers(context: Context) -> list[str]:
+    """NAMESPACE/NAME of the policies that let Pods call a relay of the app only while it has the labels of its workload."""
+    relays = inventory_of(context).relays
+    policies = readable(context, "source", "NetworkPolicy") if relays else ()
+    return [name_of(policy) for policy in policies or () if any(allows_calls_by_labels(policy, relay.namespace, relay.labels) for relay in relays)]
+
+
 def _read_otherwise_by_cilium(names: Sequence[str], context: Context) -> Iterator[tuple[str, str]]:
     """What Cilium does not match in the policies NAMESPACE/NAME, each with its remedy."""
     policies = {name: find(Ref("source", "NetworkPolicy", *name.split("/")), context) or {} for name in names}
     if blocks := [name for name, policy in policies.items() if _names_pods_or_nodes(policy, context)]:
         fix = "if it has to admit Pods, such as DNS, add selectors. For nodes and the API server, give Cilium `policyCIDRMatchMode: nodes`"
         yield f"an ipBlock of {listed(blocks)} covers Pods or nodes, which Cilium does not match by their addresses", fix
+    if (callers := _policies_of_callers(context)) and delays_labels(context, "target"):
+        fix = "give the chart of Cilium the value `extraConfig: {identity-max-jitter: 0s}`, and restart its Pods"
+        yield f"in a rollback, Cilium can cut off the callers with {listed(callers)} for 35 s, until it has seen the new labels of the relay", fix
     for name, policy in policies.items():
         if keys := sorted(key for key in pod_keys(policy) if key.startswith(UNSEEN_BY_CILIUM)):
             fix = "select these Pods by other labels, or the policy admits and refuses other callers than on K3s"
@@ -194,7 +206,8 @@ def target_enforces_policies(context: Context) -> CheckResult:
     policies = [name.partition("/")[2] for name in (*inventory.owned, *inventory.shared) if name.startswith("NetworkPolicy/")]
     if inventory.has_relays and inventory.strategy == ROLLING:  # K3s admits the entrance, so only Talos can refuse its own callers
         copied = (ref for stand_in in read_stand_ins(context) if not stand_in.problem for ref in stand_in.objects)
-        policies = list(dict.fromkeys([*policies, *(f"{ref.namespace}/{ref.name}" for ref in copied if ref.kind == "NetworkPolicy")]))
+        policies += [f"{ref.namespace}/{ref.name}" for ref in copied if ref.kind == "NetworkPolicy"]
+        policies = list(dict.fromkeys([*policies, *_policies_of_callers(context)]))
     if not policies:
         return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")
     enforcer = policy_enforcer(context, "target")

@@ -43,6 +43,13 @@ def restricts_callers(policies: Iterable[Manifest], labels: Mapping[str, str]) -
     return any(applies_to(policy, labels) and "Ingress" in (value_at(policy, "spec.policyTypes") or ["Ingress"]) for policy in policies)
 
 
+def allows_calls_by_labels(policy: Manifest, namespace: str, labels: Mapping[str, str]) -> bool:
+    """Whether a rule for egress names a Pod by its labels. Any `namespaceSelector` is taken to select the namespace of the Pod."""
+    called = (peer for rule in value_at(policy, "spec.egress") or () for peer in (rule or {}).get("to") or ())
+    selectors = (peer.get("podSelector") for peer in called if "namespaceSelector" in peer or policy["metadata"].get("namespace") == namespace)
+    return any(selector and selects_labels(selector, labels) and not selects_labels(selector, {}) for selector in selectors)
+
+
 def pod_keys(policy: Manifest) -> set[str]:
     """The keys of the Pod labels that a policy looks at."""
     return {

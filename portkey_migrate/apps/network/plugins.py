@@ -27,5 +27,11 @@ def policy_enforcer(context: Context, side: str) -> str | None:
     return next((word for word in _ENFORCERS if any(word in image for image in images)), "")
 
 
+def delays_labels(context: Context, side: str) -> bool:
+    """Whether Cilium may wait for a random time before policies follow the labels of a Pod (facts/cilium#new-labels-of-a-pod)."""
+    settings = (found.get("data") or {} for found in readable(context, side, "ConfigMap") or () if found["metadata"]["name"] == "cilium-config")
+    return next(settings, {}).get("identity-max-jitter") not in ("0", "0s")
+
+
 def may_have_cilium(context: Context, side: str) -> bool:
     return policy_enforcer(context, side) in (CILIUM, None)

@@ -180,7 +180,7 @@ def _guarded_copies(inventory: AppInventory) -> list[str]:
 
 
 def guard_standby(inventory: AppInventory) -> list[MakeStandbyPolicy]:
-    """Cilium also takes an active relay for one on standby, for 5 s after its labels have changed."""
+    """Cilium also takes an active relay for one on standby, for 5 s or more (facts/cilium#new-labels-of-a-pod)."""
     return [MakeStandbyPolicy(side, relay) for relay in inventory.relays if relay.has_policies for side in SIDES]
 
 

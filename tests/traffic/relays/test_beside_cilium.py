@@ -4,6 +4,7 @@ import base64
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from portkey_migrate.core.model import Observation
 from portkey_migrate.moves.registry import check_by_id
@@ -11,9 +12,11 @@ from portkey_migrate.traffic.relays import haproxy
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntranceSecret
 from portkey_migrate.traffic.relays.open_connections import keep_connections
 from portkey_migrate.traffic.relays.policies import MakeToPolicy
+from tests.support.lab_operator import REPO
 from tests.support.manifests import manifest, website, workload
 from tests.support.two_clusters import TwoClusters, controller
 
+SETTINGS_OF_INIT = yaml.safe_load((REPO / "talos" / "cilium.yaml").read_text())["extraConfig"]
 ONE_POD = {"app": "wiki", "statefulset.kubernetes.io/pod-name": "wiki-0"}
 
 
@@ -49,3 +52,15 @@ def test_a_policy_with_a_label_that_cilium_does_not_see_is_named(context, labels
     context.inventory = replace(context.inventory, owned=("NetworkPolicy/wiki/closed",))
     result = check_by_id("target-enforces-policies").run(context)
     assert (result.verdict, "wiki/closed selects Pods by statefulset" in result.message) == (verdict, verdict == "warn")
+
+
+@pytest.mark.parametrize(
+    ("called", "settings", "verdict"),
+    [({"app": "wiki"}, {}, "warn"), ({"app": "wiki"}, SETTINGS_OF_INIT, "ok"), ({"app": "blog"}, {}, "ok"), ({}, {}, "ok")],
+)
+def test_the_delay_of_new_labels_is_named_if_a_caller_depends_on_them(context, called, settings, verdict):
+    egress = [{"to": [{"namespaceSelector": {}, "podSelector": {"matchLabels": called}}]}]
+    context.systems["source"].put(manifest("NetworkPolicy/board/calls", {"podSelector": {}, "egress": egress}))
+    context.systems["target"].put(manifest("ConfigMap/kube-system/cilium-config", data=settings))
+    result = check_by_id("target-enforces-policies").run(context)
+    assert (result.verdict, "identity-max-jitter" in result.fix) == (verdict, verdict == "warn")

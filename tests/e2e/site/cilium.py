@@ -28,6 +28,8 @@ VALUES_OF_THE_SITE = {
     "cgroup": {"hostRoot": "/run/cilium/cgroupv2"},
     "cni": {"binPath": PLUGINS, "confPath": PLUGIN_SETTINGS},
     "sysctlfix": {"enabled": False},  # it would write into /etc of the computer
+    # The first Pods wait while Cilium compiles its programs. After that, it would admit about one Pod a minute on a busy computer.
+    "apiRateLimit": json.dumps({"endpoint-create": "auto-adjust:false"}),
     # Envoy is not a Go module, and Hubble only watches.
     "envoy": {"enabled": False},
     "l7Proxy": False,

@@ -60,7 +60,8 @@ def failures_outside_downtimes(world):
         downtimes = users.outages(client.folder, world.started, world.now) if client.folder == "notes" else ()
         for interval in users.series[client.name]:
             # Users and callers notice the end of a downtime at slightly different moments. Those on Talos begin to wait half a second earlier.
-            is_in_downtime = any(start - 1.5 <= interval.start and interval.end <= end + 1 for start, end in downtimes)
+            earlier = 1.5 if " on target " in client.name else 1
+            is_in_downtime = any(start - earlier <= interval.start and interval.end <= end + 1 for start, end in downtimes)
             if interval.answered_by == "none" and not is_in_downtime:
                 yield f"{client.name} from {interval.start} to {interval.end}, outside {downtimes}"
 

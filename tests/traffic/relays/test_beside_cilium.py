@@ -8,9 +8,10 @@ import yaml
 
 from portkey_migrate.core.model import Observation
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.traffic.recipe import Traffic
 from portkey_migrate.traffic.relays import haproxy
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntranceSecret
-from portkey_migrate.traffic.relays.open_connections import keep_connections
+from portkey_migrate.traffic.relays.open_connections import KeepConnections
 from portkey_migrate.traffic.relays.policies import MakeToPolicy
 from tests.support.lab_operator import REPO
 from tests.support.manifests import manifest, website, workload
@@ -33,8 +34,8 @@ def test_only_the_entrance_beside_cilium_pauses_by_itself(context):
 
 
 def test_a_service_selects_the_relay_and_another_the_app_in_every_state(context):
-    (relay,) = context.inventory.relays
-    created = [step for side in SIDES for step in keep_connections(side, relay) if step.desired(Observation(None), context)]
+    preparation = Traffic(context.inventory).prepare(stops=True)
+    created = [step for step in preparation if isinstance(step, KeepConnections) and step.desired(Observation(None), context)]
     assert {(step.side, step.ref(context).name): step.sent_only(context)["spec"]["selector"] for step in created} == {
         ("target", "pm-relay-wiki"): {"portkey-migrate.io/relay": "wiki"},
         ("target", "pm-app-wiki"): {"app": "wiki"},

@@ -347,7 +347,7 @@ def test_a_connection_ends_at_the_limit_of_the_wait_and_not_before(site, state):
 @pytest.mark.parametrize("service", ["pm-to-closed", "pm-to-database"], ids=["connect-fails", "refused"])
 def test_each_connection_waits_for_the_whole_limit_with_cilium(site, service):
     def seconds_until_closed(delay):
-        time.sleep(delay)
+        time.sleep(delay)  # so each connection begins while others are pausing
         began = time.monotonic()
         assert site.call(site.ports[1]) == b""
         return time.monotonic() - began

@@ -25,6 +25,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.pools import ipv4_network
+from portkey_migrate.traffic.answers.trusted_proxies import networks_of_nodes
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
 _ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2}(?!\d))?(?!\.?\w)")
@@ -173,8 +174,7 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
         fixes.append("if the app admits or bans clients by their address, give them an address of Talos at the switchover")
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         sentences, fixes = [risk], [POD_ON_EACH_NODE]
-    nodes = context.list("target", "Node") if inventory.network_needs.pod_networks and context.has_target else ()
-    of_target = [network for node in nodes if (network := ipv4_network(str(value_at(node, "spec.podCIDR"))))]
+    of_target = networks_of_nodes(context, "target") if inventory.network_needs.pod_networks and context.has_target else []
     named = [network for text in inventory.network_needs.pod_networks if (network := ipv4_network(text))]
     if named and not (of_target and all(any(map(network.subnet_of, named)) for network in of_target)):
         new = f"Pods of Talos are in {listed([str(network) for network in of_target])}" if of_target else "Pods of Talos may be in another one"

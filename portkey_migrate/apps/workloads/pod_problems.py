@@ -23,8 +23,11 @@ from portkey_migrate.systems.kube import kube_of
 
 EVENTS_AFTER = 30.0  # seconds; a normal start is shorter and needs no extra request
 EVENTS_EVERY = 10.0  # seconds between two requests for events
-_MAX_TEXT = 200  # characters of a text from the cluster
+_MAX_TEXT = 400  # characters of a text from the cluster
 _STARTING = frozenset({"ContainerCreating", "PodInitializing"})
+#: Reasons of a waiting container that no further attempt of the kubelet changes.
+_FINAL = frozenset({"ErrImageNeverPull", "InvalidImageName"})
+_RESTARTS = 3  # the kubelet pauses between them, so a container has then failed for half a minute
 _KINDS = {"Deployment": "deployment", "StatefulSet": "statefulset"}
 
 
@@ -36,7 +39,8 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     if clock - since >= EVENTS_AFTER and (listed is None or clock - listed >= EVENTS_EVERY):
         listed, event = clock, _newest_events(lambda: _events_of_start(context, workload, clock - since), workload, not_ready)
     context.observations[key] = since, listed, event
-    problems = [*dict.fromkeys(text for pod in not_ready for text in _states(pod)), *([event] if event else [])]
+    hanging = [text for pod in not_ready for text in hanging_containers(pod)] if listed is not None else []
+    problems = [*dict.fromkeys([*(text for pod in not_ready for text in problems_of(pod)), *hanging]), *([event] if event else [])]
     if not problems and listed is None:
         return "", ""
     subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
@@ -54,7 +58,7 @@ def _events_of_start(context: Context, workload: Ref, seconds: float) -> list[Ma
 def why_it_waits(system: System, ref: Ref) -> str:
     """What Kubernetes says about a Pod that has not started, and about its claims."""
     pod = system.read(ref).object
-    texts = [_newest_events(lambda: system.list("Event", ref.namespace)[0], ref, [pod]), *_states(pod)] if pod else ["it was deleted"]
+    texts = [_newest_events(lambda: system.list("Event", ref.namespace)[0], ref, [pod]), *problems_of(pod)] if pod else ["it was deleted"]
     return next(filter(None, texts), "Kubernetes gives no reason")
 
 
@@ -98,19 +102,51 @@ def _exit_status(status: Mapping[str, Any]) -> int:
     return int((value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}).get("exitCode") or 0)
 
 
-def _states(pod: Mapping[str, Any]) -> Iterator[str]:
+def problems_of(pod: Mapping[str, Any]) -> Iterator[str]:
     """Problems in the status of the Pod, which is read in any case."""
+    if value_at(pod, "status.phase") == "Failed" and value_at(pod, "status.reason"):
+        yield _text(pod["status"]["reason"], pod["status"].get("message"))
     scheduled = condition_of(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         yield _text(scheduled.get("reason"), scheduled.get("message"))
     for status in _container_statuses(pod):
         waiting = value_at(status, "state.waiting") or {}
         if waiting.get("reason") and waiting["reason"] not in _STARTING:
-            yield _text(waiting["reason"], waiting.get("message"))
+            yield _text(f"container {status.get('name')}: {waiting['reason']}", waiting.get("message"))
         ended = value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}
         if ended.get("exitCode"):
             last = (str(ended.get("message") or "").strip().splitlines() or [""])[-1]
             yield _text(f"container {status.get('name')} ended with status {ended['exitCode']}", last)
+
+
+def hanging_containers(pod: Mapping[str, Any]) -> Iterator[str]:
+    """Names each container that runs and keeps its Pod from being ready. Every start has some for a while."""
+    for part, text in (("initContainerStatuses", "init container {} has not ended"), ("containerStatuses", "container {} runs and is not ready")):
+        statuses = value_at(pod, f"status.{part}") or ()
+        yield from (text.format(status["name"]) for status in statuses if value_at(status, "state.running") is not None and not status.get("ready"))
+
+
+def is_refused(pod: Mapping[str, Any]) -> bool:
+    """Whether the kubelet has rejected a Pod or one of its containers, for a reason that does not pass by itself."""
+    waiting = [value_at(status, "state.waiting") or {} for status in _container_statuses(pod)]
+    is_rejected = value_at(pod, "status.phase") == "Failed" and bool(value_at(pod, "status.reason"))
+    return is_rejected or any(state.get("reason") in _FINAL or "has runAsNonRoot" in state.get("message", "") for state in waiting)
+
+
+def cannot_start(pods: Sequence[Mapping[str, Any]]) -> bool:
+    """Whether waiting for the Pods of an app is useless: one is refused, or all that are not ready crash again and again.
+
+    A program can crash until its database is ready. So only a run counts that began after the last of the other Pods became ready.
+    """
+    not_ready = [pod for pod in pods if not is_ready(pod)]
+    since = max((str(condition_of(pod, "Ready").get("lastTransitionTime")) for pod in pods if is_ready(pod)), default="")
+    return any(map(is_refused, pods)) or (bool(not_ready) and all(_keeps_crashing(pod, since) for pod in not_ready))
+
+
+def _keeps_crashing(pod: Mapping[str, Any], since: str) -> bool:
+    restarted = (status for status in _container_statuses(pod) if status.get("restartCount", 0) >= _RESTARTS and not status.get("ready"))
+    runs = (value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {} for status in restarted)
+    return not any(hanging_containers(pod)) and any(str(run.get("startedAt") or "") > since for run in runs)
 
 
 def _newest_events(read: Callable[[], Sequence[Mapping[str, Any]]], workload: Ref, pods: Sequence[Mapping[str, Any]]) -> str:

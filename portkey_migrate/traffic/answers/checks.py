@@ -21,6 +21,7 @@ from portkey_migrate.core.text import listed, shell_word, visible
 from portkey_migrate.traffic.answers import record as answers_record
 from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
+from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
 from portkey_migrate.traffic.dns import look_up
 from portkey_migrate.traffic.earlier_releases import probe_checks
 
@@ -273,9 +274,19 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
     # Nothing that is still loading admits a client, and the app is open for as long as the check waits.
     if awaited[0].severity == Severity.EXPOSED:
         return result.changed(verdict="block")
+    if side == "target" and comparison.in_downtime and (cause := _distrusted_proxy(comparison, name, awaited[0])):
+        return result.changed(verdict="block", message=f"{result.message}. {cause}")
     is_urgent = comparison.in_downtime and comparison.waited(name) < _USUAL_WAIT
     pause = {RETRY_AFTER: _SHORTEST_PAUSE if is_urgent else _PAUSE}
     return result.changed(verdict="not-yet", waits_for="the same answers as before", values={**result.values, **pause})
+
+
+def _distrusted_proxy(comparison: Comparison, name: str, difference: Difference) -> str:
+    """The likely cause of a refusal that has lasted longer than an ingress controller needs to follow a change."""
+    before, now, context = difference.before.partition(" ")[0], difference.now, comparison.context
+    if now not in ("400", "403") or not before.isdigit() or "source" not in context.sides or comparison.waited(f"{name} {now}") < _USUAL_WAIT:
+        return ""
+    return explain_refusal(int(before), int(now), networks_of_nodes(context, "source"), networks_of_nodes(context, "target"))
 
 
 def _reported(found: Sequence[Difference], values: dict[str, Any]) -> CheckResult:

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.apps.workloads.pod_problems import cannot_start
 from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
@@ -72,7 +73,7 @@ def context(cluster: Cluster, clock: FakeClock) -> Context:
 @pytest.mark.parametrize(
     ("failing_pod", "reason"),
     [
-        (waiting("ImagePullBackOff", 'Back-off pulling image "x:9"'), 'ImagePullBackOff: Back-off pulling image "x:9"'),
+        (waiting("ImagePullBackOff", 'Back-off pulling image "x:9"'), 'container c: ImagePullBackOff: Back-off pulling image "x:9"'),
         (
             pod(conditions=[{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/2 nodes are available"}]),
             "Unschedulable: 0/2 nodes are available",
@@ -133,3 +134,38 @@ def test_events_that_cannot_be_listed_do_not_change_the_result() -> None:
     clock.at = 60
     result = STEP.verify(UP, view.refresh())
     assert (result.verdict, result.message, result.fix) == ("not-yet", "0 of 1 Pods ready, 1 created", commands("pod/web-1"))
+
+
+def test_init_container_that_goes_on_running_is_named() -> None:
+    clock = FakeClock()
+    view = context(Cluster([pod(initContainerStatuses=[{"name": "wait", "state": {"running": {}}}])]), clock)
+    assert STEP.verify(UP, view).message == "0 of 1 Pods ready, 1 created"
+    clock.at = 60
+    assert STEP.verify(UP, view.refresh()).message.endswith(": init container wait has not ended")
+
+
+def crashing(restarts, state="waiting"):
+    last = {"terminated": {"exitCode": 1, "startedAt": "2026-01-10T08:01:00Z"}}
+    return pod(containerStatuses=[{"name": "c", "restartCount": restarts, "state": {state: {}}, "lastState": last}])
+
+
+def ready_since(time):
+    return pod(phase="Running", conditions=[{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{time}Z"}])
+
+
+@pytest.mark.parametrize(
+    ("pods", "expected"),
+    [
+        ([waiting("ErrImageNeverPull"), waiting("ContainerCreating")], True),
+        ([waiting("CreateContainerConfigError", "container has runAsNonRoot and image will run as root")], True),
+        ([waiting("ErrImagePull")], False),
+        ([crashing(3), ready_since("08:00:00")], True),
+        ([crashing(3), ready_since("08:02:00")], False),
+        ([crashing(3), waiting("ContainerCreating")], False),
+        ([crashing(3, "running")], False),
+        ([crashing(2)], False),
+        ([], False),
+    ],
+)
+def test_start_is_given_up_only_if_nothing_that_it_could_wait_for_is_under_way(pods, expected) -> None:
+    assert cannot_start(pods) == expected

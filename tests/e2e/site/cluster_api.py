@@ -5,6 +5,7 @@ import json
 from pathlib import Path
 
 import requests
+from requests.adapters import HTTPAdapter, Retry
 
 from tests.e2e import programs
 from tests.e2e.site.network import run
@@ -20,6 +21,8 @@ class ClusterApi:
         self.nodes = []  # each has `machine`, `runs`, `starts`, `enter`, `var` and `cni_folder`
         self._session = requests.Session()
         self._session.trust_env = False
+        # A kept connection can lead to a machine that has given up the virtual address since.
+        self._session.mount("https://", HTTPAdapter(max_retries=Retry(connect=0, read=2, other=0, allowed_methods=["GET"])))
         folder.mkdir()
 
     def _write_kubeconfig(self, user):

@@ -53,10 +53,11 @@ class Pass:
     claim: str
     sender: str  # source | target
     name: str  # unique in a move
+    trial: str = ""  # the namespace of a trial, if the receiver fills a throwaway claim there
 
     @property
     def ref(self) -> Ref:
-        return Ref(SYSTEM, PASS, self.namespace, f"{self.claim}.{self.sender}.{self.name}")
+        return Ref(SYSTEM, PASS, f"{self.namespace}:{self.trial}".rstrip(":"), f"{self.claim}.{self.sender}.{self.name}")
 
     def removal(self, kind: str) -> Change:
         """Deletes all helpers, or some of them."""
@@ -64,7 +65,8 @@ class Pass:
 
     @classmethod
     def of(cls, ref: Ref) -> Pass:
-        return cls(ref.namespace, *ref.name.rsplit(".", 2))
+        (namespace, _, trial), (claim, sender, name) = ref.namespace.partition(":"), ref.name.rsplit(".", 2)
+        return cls(namespace, claim, sender, name, trial)
 
     @property
     def receiver(self) -> str:
@@ -72,7 +74,13 @@ class Pass:
 
     @property
     def helper(self) -> str:
+        if self.trial:  # the Pods of the real copy run meanwhile
+            return _helper_name(f"{self.ref.namespace}/{self.claim}")
         return _helper_name(self.ref.name if self.name == RESTORE else f"{self.claim}.{self.sender}")
+
+    def claim_on(self, side: str) -> str:
+        """A throwaway claim has another name than the real one, because a StorageClass can name folders after claims."""
+        return self.helper if self.trial and side == self.receiver else self.claim
 
     def sides(self, kind: str = HELPERS) -> tuple[str, ...]:
         if kind == SENDER or self.name == RESTORE:
@@ -81,15 +89,16 @@ class Pass:
 
     def helpers(self, kind: str = HELPERS) -> Iterator[Ref]:
         """All that can exist, the Pods of each side first. Earlier releases have given each pass helpers with a name of their own."""
+        names = [self.helper] if self.trial else dict.fromkeys((self.helper, _helper_name(self.ref.name)))
         for side in self.sides(kind):
             if side == self.receiver:
                 yield self.pull
-            for name in dict.fromkeys((self.helper, _helper_name(self.ref.name))) if kind != PULL else ():
+            for name in names if kind != PULL else ():
                 for object_kind in ("Pod", *(["Service"] if side == self.receiver else []), "ConfigMap", "Secret"):
-                    yield Ref(side, object_kind, self.namespace, name)
+                    yield Ref(side, object_kind, self.pod(side).namespace, name)
 
     def pod(self, side: str) -> Ref:
-        return Ref(side, "Pod", self.namespace, self.helper)
+        return Ref(side, "Pod", self.trial if self.trial and side == self.receiver else self.namespace, self.helper)
 
     @property
     def pull(self) -> Ref:
@@ -195,7 +204,7 @@ class Copies(HelperPods):
             return False
         if copy.name == AGAIN and self._app_has_started_since(copy, sender.object or {}):
             return False
-        self.refuse_other_users(copy.pod(copy.receiver), copy.claim)
+        self.refuse_other_users(copy.pod(copy.receiver), copy.claim_on(copy.receiver))
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
         wanted: dict[str, Any] = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
         if value_at(sender.object, OWNERS) and not sent[copy.sender].get("owners"):
@@ -272,17 +281,17 @@ class Copies(HelperPods):
 
     def _start_writer(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
         side = copy.sides()[0]
-        self.refuse_other_users(copy.pod(side), copy.claim)  # files that arrive replace those of the volume
+        self.refuse_other_users(copy.pod(side), copy.claim_on(side))  # files that arrive replace those of the volume
         if (kept := sent.get("keep_in")) and self._is_gone(Ref(side, "PersistentVolumeClaim", copy.namespace, kept)):
             raise SendRefused(0, "NotFound", f"namespace {copy.namespace} on K3s has no claim {kept}, which `keep-replaced-in` names")
-        pod = copy_pods.writer(copy.helper, copy.claim, sent, side, "restore" if copy.name == RESTORE else "receive")
+        pod = copy_pods.writer(copy.helper, copy.claim_on(side), sent, side, "restore" if copy.name == RESTORE else "receive")
         self._start_program(copy, side, move, pod, token)
 
     def _start_program(self, copy: Pass, side: str, move: str, pod: Fields, token: str) -> None:
         key = hmac.new(self._key, f"{move} {copy.namespace}/{copy.helper}".encode(), hashlib.sha256).hexdigest()
         files = {f"data.{escape_key(name)}": text for name, text in program_files().items()}
         for kind, content in (("Secret", {"stringData.key": key}), ("ConfigMap", files), ("Pod", pod)):
-            self._create_if_missing(Ref(side, kind, copy.namespace, copy.helper), move, content, part(token, f"{side}-{kind}"))
+            self._create_if_missing(replace(copy.pod(side), kind=kind), move, content, part(token, f"{side}-{kind}"))
 
     def _place_of_receiver(self, copy: Pass) -> tuple[str, ...]:
         """Its node, and where the other cluster reaches it: a port of that node. (): it has none yet."""

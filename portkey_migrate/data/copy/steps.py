@@ -366,7 +366,9 @@ class EndCopy(_OfPass):
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that receives files can still write until it is gone."""
         if on := copies_of(context).sides_with_pods(Pass.of(change.ref), change.ref.kind):
-            return not_yet(f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self.namespace, ""), "Pods to end")
+            return not_yet(
+                f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self._pass.pod(on[0]).namespace, ""), "Pods to end"
+            )
         return ok("its Pods have ended")
 
 

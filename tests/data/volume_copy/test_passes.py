@@ -140,6 +140,22 @@ def test_name_that_alternates_between_file_and_folder_is_left_for_the_next_pass(
     assert describe(copy.target) == describe(copy.source)
 
 
+def test_throwaway_copy_can_be_used_after_each_early_pass(copy):
+    """PostgreSQL refuses a top folder that others may read."""
+    copy.source.chmod(0o700)
+    for text in ("first", "second"):
+        write(copy.source / "rows", text)
+        copy.send("early", throwaway=100)
+        assert describe(copy.target) == describe(copy.source)
+        assert ([path.name for path in copy.target.iterdir()], stat.S_IMODE(copy.target.stat().st_mode)) == (["rows"], 0o700)
+
+
+def test_source_that_is_too_large_for_a_throwaway_copy_is_only_measured(copy):
+    write(copy.source / "film", "x" * 101)
+    assert copy.send("early", throwaway=100)["bytes"] == 101
+    assert list(copy.target.iterdir()) == []
+
+
 def test_empty_source_deletes_nothing_unless_allowed(copy):
     """Perhaps the wrong claim was mounted."""
     write(copy.target / "photo", "x")

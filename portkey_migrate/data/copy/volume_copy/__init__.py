@@ -29,6 +29,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `since_mark` | Files that neither side has changed or moved since the source was marked are not read: they were proved equal then |
 | `allow_empty` | A source that is empty, or is not the expected one, is copied all the same |
 | `seal` | After this last pass the receiver ends with status 0, and makes no other pass if it is started again |
+| `throwaway` | Bytes. An early pass leaves a volume that an app can start on, although nothing is proved. A larger source is only measured |
 | `patience` | Seconds without a connection after which the pass fails (300) |
 
 **Both can be killed at any time** and started again. From before its first change until the last pass ends, the receiver's volume has the folder

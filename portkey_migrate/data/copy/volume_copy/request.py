@@ -29,6 +29,7 @@ class Request(NamedTuple):
     allow_empty: bool = False
     seal: bool = False
     patience: float = 300.0
+    throwaway: int | None = None
 
     @classmethod
     def parse(cls, text: bytes) -> Request:
@@ -41,7 +42,7 @@ class Request(NamedTuple):
         required = {"id": r"(?s).+", "pass": f"{EARLY}|{LAST}", "to": r".+:\d{1,4}|.+:[0-6]\d{4}"}
         wrong = [name for name, form in required.items() if not isinstance(fields.get(name), str) or not re.fullmatch(form, fields[name])]
         options = {name: value for name, value in fields.items() if name not in required and value is not None}
-        types = {**{name: type(value) for name, value in cls._field_defaults.items()}, "expect": str, "patience": int | float}
+        types = {**{name: type(value) for name, value in cls._field_defaults.items()}, "expect": str, "throwaway": int, "patience": int | float}
         wrong += [name for name, value in options.items() if name not in types or not isinstance(value, types[name])]
         if wrong or "/" in options.get("keep", "") or options.get("keep") in (".", ".."):
             raise CopyError(f"The request has no valid {', '.join(wrong) or 'keep'}", id=fields.get("id"))

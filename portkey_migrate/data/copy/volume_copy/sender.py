@@ -140,6 +140,8 @@ class _Pass:
         entries, size = index.execute("SELECT count(*), sum(iif(first ISNULL, size, 0)) FROM entries").fetchone()
         result = {"entries": entries, "bytes": size, "sha256": None, "scan_seconds": round(scan_seconds, 3)}
         self._channel.receive()  # the other side has scanned its volume, so that it reads at once
+        if self._request.throwaway is not None and size > self._request.throwaway:
+            return result
         answer: dict[str, Any] = {}
         for _ in range(_ROUNDS):
             whole, differing = self._compare(entries)

@@ -46,6 +46,9 @@ class Session:
             source = self._channel.receive()
             whole, differing = self._compare(source["root"])
             if self._request.kind != LAST and has_applied:
+                if self._request.throwaway is not None:
+                    Changes(self._index, None, self.log).apply(ROOT, source["root"], None)
+                    unfinished.clear(Metadata.unpack(source["root"]))
                 self._channel.send(differing=[])
                 return None
             self._channel.send(differing=differing)

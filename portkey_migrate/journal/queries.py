@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cache, cached_property, lru_cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from sqlalchemy import Connection, Executable, Select
 
@@ -21,6 +21,7 @@ from portkey_migrate.journal.read import reading, reading_as_stored
 from portkey_migrate.journal.rows import CheckRecord, Pin, Position, R, Row, Subject, Transition, from_cells, text
 from portkey_migrate.journal.tables import schema
 from portkey_migrate.journal.to_undo import transitions_to_undo
+from portkey_migrate.journal.trials import RecordedTrial, latest_trials
 
 T = TypeVar("T")
 
@@ -85,6 +86,11 @@ class Queries:
     def entry_checks(self, subject_id: str) -> list[CheckRecord]:
         """The newest result of each entry check of a subject."""
         return list({record.check: record for record in self._select(CheckRecord, statements.CHECK_RECORDS, its_subject=subject_id)}.values())
+
+    def latest_trials(self) -> dict[str, RecordedTrial]:
+        """By the id of the app."""
+        with self._read() as db:
+            return latest_trials(cast("sqlite3.Connection", db.connection.driver_connection))
 
     def passed_entry_check(self, subject_id: str, check: str) -> CheckResult | None:
         """The newest result with which an entry check of a subject has passed."""

@@ -19,9 +19,11 @@ from typing import Any
 
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH_TASK, NOWHERE, ROLLING, method_text
+from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import file, formats, lock, trust
 from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
+from portkey_migrate.journal.trials import RecordedTrial, latest_trials
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,7 @@ class Snapshot:
     finish: str = ""  # `migrate finish` is "open" or "done"; "": it has not begun
     moves: Sequence[Transition] = ()  # all transitions, the oldest first, if `load` was asked for them
     states: Mapping[str, tuple[str, str | None]] = field(default_factory=dict)  # the state of each subject, and the end of its soak as it is stored
+    trials: Mapping[str, RecordedTrial] = field(default_factory=dict)  # by app. Their tasks are not among the subjects
 
     @property
     def count(self) -> int:
@@ -156,8 +159,10 @@ def _is_shown(move: Transition) -> bool:
 
 
 _STATES = "SELECT kind || '/' || name, state, soak_until FROM subjects"
-#: An app or a phase that has left the plan is of no interest while it is at its beginning.
-_MATTERS = "(position >= 0 OR state NOT IN ('planned', 'pending') OR kind || '/' || name IN (SELECT subject FROM transitions WHERE ended IS NULL))"
+#: An app or a phase that has left the plan is of no interest while it is at its beginning. A trial is shown with its app.
+_MATTERS = f"""(position >= 0 OR method <> '{TRIAL}' AND (
+    state NOT IN ('planned', 'pending') OR kind || '/' || name IN (SELECT subject FROM transitions WHERE ended IS NULL)
+))"""
 _K3S_IS_DESTROYED = """
     SELECT 1 FROM rows JOIN transitions ON transitions.id = rows.transition
     WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%destroys-k3s%' LIMIT 1
@@ -176,7 +181,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
     with reading(path) as db:
         meta = dict(db.execute("SELECT name, value FROM meta"))
         plan = json.loads(meta.get("plan", "{}"))
-        moving = select(db, Transition, "WHERE ended IS NULL ORDER BY id")
+        moving = select(db, Transition, "WHERE ended IS NULL AND method <> ? ORDER BY id", (TRIAL,))
         listed = _page(db, moving, -1 if page is None else page)
         if also and all(subject.id != also for subject in listed):
             listed += select(db, Subject, "WHERE kind = ? AND name = ?", also.partition("/")[::2])
@@ -223,7 +228,8 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
                 if planned.position >= 0 and (planned.method, planned.strategy) != (subject.method, subject.strategy)
                 if subject.method != ADOPTED and subject.serves != NOWHERE
             },
-            moves=select(db, Transition, "ORDER BY id") if moves else (),
+            moves=select(db, Transition, "WHERE method <> ? ORDER BY id", (TRIAL,)) if moves else (),
+            trials=latest_trials(db),
         )
 
 

@@ -23,6 +23,7 @@ from portkey_migrate.moves.recipes.all_at_once import ALL_AT_ONCE_TASKS, at_once
 from portkey_migrate.moves.recipes.own_tasks import OWN_TASKS
 from portkey_migrate.moves.recipes.stateless import STATELESS
 from portkey_migrate.moves.recipes.stop_and_start import STOPPING_METHODS
+from portkey_migrate.moves.trial.recipe import TRIAL_TASK
 from portkey_migrate.traffic.addresses.ingress_address import INGRESS_ADDRESS_TASK
 from portkey_migrate.traffic.dns import NAMES_TASK
 
@@ -48,7 +49,7 @@ _OF_TASKS = (
 METHODS = {method.name: method for method in sorted((*_OF_APPS, *_OF_NODES, *_OF_TASKS), key=lambda method: method.name)}
 _REFRESH = replace(FINISH_TASK, name=REFRESH, forward=lambda *_: {"done": []}, words={"moves": "updates the relays", "back": "not needed"})
 #: The methods that a command records, and that no plan can name.
-_OF_COMMANDS = {method.name: method for method in (ADOPTION, FINISH_TASK, _REFRESH)}
+_OF_COMMANDS = {method.name: method for method in (ADOPTION, FINISH_TASK, _REFRESH, TRIAL_TASK)}
 
 
 def method_for(name: str, strategy: str) -> Method | None:

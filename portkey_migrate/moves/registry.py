@@ -47,6 +47,8 @@ from portkey_migrate.moves.finish import leftovers
 from portkey_migrate.moves.readiness import permissions, prerequisites, whole_plan
 from portkey_migrate.moves.recipes import adopted
 from portkey_migrate.moves.rollback import checks as rollback_checks
+from portkey_migrate.moves.trial import steps as trial_steps
+from portkey_migrate.moves.trial import volumes as trial_volumes
 from portkey_migrate.traffic import dns, external_dns, network_needs, routes
 from portkey_migrate.traffic.addresses import checks as addresses_checks
 from portkey_migrate.traffic.addresses import ingress_address
@@ -79,7 +81,7 @@ MODULES = (
     proxmox_checks, devices, restore, snapshots, proxmox_steps,
     talos_checks, talos_disks, talos_installation, talos_steps,
     # moves
-    leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks,
+    leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_steps, trial_volumes,
 )  # fmt: skip
 
 

@@ -14,6 +14,7 @@ from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.core import errors
 from portkey_migrate.core.model.tasks import ADOPTED, FINISH
+from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.lab.scenarios import catalog as scenarios
@@ -103,7 +104,7 @@ def test_no_two_steps_or_checks_have_the_same_id():
 def test_each_method_is_listed(repo):
     values = [value for module in _modules_that_match(repo, r"\bMethod\(") for value in vars(module).values()]
     values += [member for value in values if isinstance(value, tuple) for member in value]
-    assert {value.name for value in values if isinstance(value, Method)} == {*methods.METHODS, ADOPTED, FINISH}
+    assert {value.name for value in values if isinstance(value, Method)} == {*methods.METHODS, ADOPTED, FINISH, TRIAL}
 
 
 def test_command_line_knows_each_kind():

@@ -103,13 +103,19 @@ class Operator:
         path = self.folder / "phases" / file
         path.write_text(yaml.safe_dump(merged(yaml.safe_load(path.read_text()) if path.exists() else {}, change), sort_keys=False))
 
-    def use_printed_roles(self):
-        """From now on `migrate` has only the roles that it prints, and of their optional rules the one that lets it copy a role."""
+    def use_printed_roles(self, also=None):
+        """From now on `migrate` has only the roles that it prints, and of their optional rules the one that lets it copy a role.
+
+        `also`: a command whose optional rules it gets too.
+        """
         files = []
         for side, cluster in zip(("source", "target"), self.clusters, strict=True):
             printed = self.start(f"roles {side}", stdout=subprocess.PIPE).communicate()[0]
             role = re.sub(r"#(  - .*\n)#(.*\n)#(.*escalate.*\n)", r"\1\2\3", printed)
+            if also:
+                role = re.sub(rf"(`{also}`.*\n)((?:#  .*\n)*)", lambda found: found[1] + found[2].replace("#", ""), role)
             cluster.kubectl("apply", "--filename=-", stdin=role)
+            cluster.kubectl("delete", "clusterrolebinding", "operator", "--ignore-not-found")
             cluster.kubectl("create", "clusterrolebinding", "operator", "--clusterrole=portkey-migrate", "--user=operator")
             kubeconfig = json.loads(cluster.kubeconfig.read_text())
             kubeconfig["users"][0]["user"]["as"] = "operator"

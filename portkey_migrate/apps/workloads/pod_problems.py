@@ -55,10 +55,15 @@ def _events_of_start(context: Context, workload: Ref, seconds: float) -> list[Ma
     return [event for event in events if FENCE not in str(event.get("message")) or _when(event) > began]
 
 
+def newest_warning(system: System, ref: Ref, pod: Mapping[str, Any]) -> str:
+    """The newest warning among the events of a Pod, and why its claims have no volume."""
+    return _newest_events(lambda: system.list("Event", ref.namespace)[0], ref, [pod])
+
+
 def why_it_waits(system: System, ref: Ref) -> str:
     """What Kubernetes says about a Pod that has not started, and about its claims."""
     pod = system.read(ref).object
-    texts = [_newest_events(lambda: system.list("Event", ref.namespace)[0], ref, [pod]), *problems_of(pod)] if pod else ["it was deleted"]
+    texts = [newest_warning(system, ref, pod), *problems_of(pod)] if pod else ["it was deleted"]
     return next(filter(None, texts), "Kubernetes gives no reason")
 
 

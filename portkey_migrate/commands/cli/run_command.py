@@ -149,11 +149,12 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
     down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
     lines = lines if outcome.error is not None else (*lines, *down)
     printer.finish(outcome.lines if shared.output in ("table", "wide") else ())
-    page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, is_short=printing.redraws())
+    page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, printing.redraws(), outcome.details)
     printing.result(page, shared.output)
     if outcome.error is not None:
         outcome.error.down = down
-        printing.notice(failures.Failure(outcome.error, tz=UTC if shared.utc else None, with_logs=sys.stderr.isatty()))
+        with_logs = sys.stderr.isatty() or verb == "try"  # they are the result of a trial, and have ended with it
+        printing.notice(failures.Failure(outcome.error, tz=UTC if shared.utc else None, with_logs=with_logs))
     return int(outcome.exit)
 
 

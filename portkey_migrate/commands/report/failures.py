@@ -208,7 +208,7 @@ def _logs(error: MigrateError) -> list[Block]:
 
 
 def _labelled(label: str, text: str) -> list[Block]:
-    return fixes.with_deletions(Line(text, indent=12, prefix=f"    {label:<8}")) if text else []
+    return fixes.with_commands(Line(text, indent=12, prefix=f"    {label:<8}")) if text else []
 
 
 def _commands(first: str, others: str, lines: Sequence[str]) -> list[Block]:

@@ -88,6 +88,8 @@ class Finisher:
         def confirm(context: Context, records: Sequence[CheckRecord]) -> None:
             show(self._ahead(context, records))
             ask(self.transitions.subjects, "Finish the migration? This cannot be undone.", "migrate finish", typed=True)
+            for subject in self.journal.subjects():  # an app that was forgotten has had no move that would have done this
+                self.transitions.remove_trial(subject.id)
 
         try:
             if not finish_has_begun(self.journal):

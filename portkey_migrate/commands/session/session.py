@@ -24,6 +24,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapshots, refuse_during_restore
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
+from portkey_migrate.commands.session.trial import Trial, with_proposal
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
@@ -102,8 +103,10 @@ class Session:
         if subject is None or subject.startswith("phase/"):
             if to is not None:
                 raise Usage("--to names a state of one app, node or task", hint="migrate advance")
-            return self._unless_outdated(_with_next(self._before_takeover(Phases(self.transitions).advance(subject))))
-        return self._unless_outdated(_with_next(self._before_takeover(self.transitions.advance(subject, to))))
+            outcome = Phases(self.transitions).advance(subject)
+        else:
+            outcome = self.transitions.advance(subject, to)
+        return self._unless_outdated(_with_next(with_proposal(self._before_takeover(outcome), self.transitions)))
 
     def _before_takeover(self, outcome: Outcome) -> Outcome:
         """After the commit of the last app, the operator has to commit in Git. `advance` alone does not repeat a finished task."""
@@ -164,6 +167,14 @@ class Session:
             Forget(subjects.full_lifecycle(subject), subject, FORGOTTEN, self.transitions.execution).fire()
         mark_restored(self.journal, id_)
         return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}",)))
+
+    def try_app(self, id_: str, *, keep: bool, limit: int) -> Outcome:
+        """Starts a prepared app on Talos for a test. `limit`: the bytes up to which a volume is copied."""
+        self._doing(f"try {id_}")
+        refuse_unrestored(self.journal, id_)
+        refuse_after_finish(self.journal, "be tried")
+        refuse_during_restore(self.journal)
+        return Trial(self.transitions, id_).run(keep=keep, limit=limit)
 
     def refresh(self) -> Outcome:
         self._doing("refresh")

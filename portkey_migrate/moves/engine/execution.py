@@ -71,7 +71,11 @@ class MoveHooks(Hooks):
         journal = self.subjects.journal
         question = fill_in(text, journal.transitions(self.subject.id), self.method, [row.result for row in journal.rows(self.transition.id)])
         facts = question.removesuffix(_CONTINUE)
-        return " ".join([facts, *self._statements_of_checks()]) + question.removeprefix(facts)
+        return " ".join([facts, *self._statements_of_checks(), *self._result_of_trial()]) + question.removeprefix(facts)
+
+    def _result_of_trial(self) -> list[str]:
+        trial = self.subjects.journal.latest_trials().get(self.subject.id) if self.subject.serves != "target" else None
+        return [f"Its last trial {trial.result.summary}."] if trial is not None and trial.result is not None else []
 
     def _statements_of_checks(self) -> list[str]:
         """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""

@@ -6,7 +6,7 @@ It alone decides whether a failed transition is rolled back automatically, is pa
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NoReturn
@@ -14,6 +14,7 @@ from typing import Any, Literal, NoReturn
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, NeedsOperator, Refused, RolledBack, Unreachable, Usage  # fmt: skip
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, method_text
+from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
@@ -44,6 +45,7 @@ class Outcome:
     lines: tuple[str, ...] = ()
     error: MigrateError | None = None
     next: str = ""  # what comes next, and its command
+    details: Mapping[str, Any] = field(default_factory=dict)  # further keys for `-o json`
 
 
 @dataclass
@@ -92,6 +94,7 @@ class Transitions:
         if goal is None or life.reached(subject.state, goal) or (to is None and self.subjects.soaks(subject)):
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
         self.execution.refuse_while_others_unfinished(subject, goal)
+        self.remove_trial(id_)
         while subject.state != goal:
             clock = self.subjects.ports.clock
             if subject.soak_until is not None and 0 < (left := (subject.soak_until - clock.now()).total_seconds()) <= _AWAITED_SOAK:
@@ -160,6 +163,8 @@ class Transitions:
                 return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}", *left))
         if to is not None and to not in targets:
             raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
+        if subject.state == life.prepared and open_ is None and not self.waiver.talos_is_off:
+            self.remove_trial(id_)
         to_states, method = states_to_roll_back_to(life, subject, open_, to), self.subjects.method(subject)
         if to_states and rows_to_complete(self.subjects.journal, id_):
             raise Refused(
@@ -209,6 +214,12 @@ class Transitions:
         can_widen = self.waiver.talos_is_off and "target" not in needs.context.identity
         is_repeated = open_ is not None and open_.why == self.waiver.reason and not can_widen
         return not is_repeated and any(self.waiver.applies_to(row, needs.context) for row in ahead)
+
+    def remove_trial(self, id_: str) -> None:
+        """Removes the trial of an app, if one was kept or interrupted. It would take the app's room on Talos, and can hold its volume on K3s."""
+        moves = self.subjects.journal.transitions(trial_task(id_)) if id_.startswith("app/") else []
+        if moves and moves[-1].method == TRIAL:
+            self.rollback(trial_task(id_))
 
     def resolve(self, row: Row, outcome: Literal["done", "undone"]) -> None:
         """Records whether the call of an open row was successful, as the operator says."""

@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import UnfinishedMove
+from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import outages
 from portkey_migrate.moves import kinds
 
@@ -57,7 +58,7 @@ def unfinished(subjects: Subjects) -> list[Unfinished]:
     journal = subjects.journal
     transitions = {transition.subject: transition for transition in journal.open_transitions()}
     out = []
-    for subject in journal.subjects():
+    for subject in (subject for subject in journal.subjects() if subject.method != TRIAL):  # nothing waits for a trial
         transition = transitions.get(subject.id)
         is_between_gates = kinds.by_name(subject.kind).has_steps and not subjects.full_lifecycle(subject).rests(subject.state)
         if not is_between_gates and (transition is None or not _changed_something(journal, transition)):

@@ -26,6 +26,7 @@ from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data import writers
 from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
+from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
 from portkey_migrate.systems.ceph import ceph_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.proxmox import proxmox_of
@@ -60,6 +61,22 @@ class Permission(NamedTuple):
 
 _REFRESHED = ("Secret", "Deployment", "NetworkPolicy")
 FOR_REFRESH = [Permission("patch", side, kind, without_it="`migrate refresh` is refused") for side in SIDES for kind in _REFRESHED]
+_OF_A_COPY = ("Pod", "ConfigMap", "Secret")
+FOR_TRIAL = [
+    Permission(verb, side, kind, subresource=subresource, without_it="`migrate try` is refused")
+    for side, verbs, kinds, subresource in (
+        ("target", ("get", "create", "delete"), (*_OF_A_COPY, "Namespace", "Service", "PersistentVolumeClaim"), ""),
+        ("target", ("create", "list"), ("NetworkPolicy",), ""),
+        ("target", ("list",), ("StorageClass", "Event", *POLICIES_OF_A_CLUSTER, "CiliumNetworkPolicy.cilium.io"), ""),
+        ("target", ("list", "patch"), ("PersistentVolume",), ""),
+        ("target", ("get",), ("ServiceAccount", "EndpointSlice", "ResourceQuota"), ""),
+        ("source", ("get", "create", "delete"), _OF_A_COPY, ""),
+        ("source", ("patch",), ("Pod",), ""),
+        *((side, ("get",), ("Pod",), "log") for side in SIDES),
+    )
+    for verb in verbs
+    for kind in kinds
+]
 
 
 def permissions_of(context: Context) -> list[Permission]:
@@ -88,7 +105,7 @@ def optional_permissions(context: Context) -> list[Permission]:
     roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
     refused = "Talos refuses the copy of a role or binding that grants more than this role has"
     grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
-    return [*events, *logs, drivers, *operated, *of_helm, *grants, *(FOR_REFRESH if inventory_of(context).strategy == ROLLING else ())]
+    return [*events, *logs, drivers, *operated, *of_helm, *grants, *((*FOR_REFRESH, *FOR_TRIAL) if inventory_of(context).strategy == ROLLING else ())]
 
 
 def uses_rbd(context: Context) -> bool:

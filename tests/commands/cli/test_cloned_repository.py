@@ -48,6 +48,7 @@ REFUSED_COMMANDS = [
     ("announce",),
     ("state", "backup"),
     ("adopt", "app", "alpha"),
+    ("try", "app", "alpha"),
     ("forget", "app", "alpha"),
     ("finish",),
     ("refresh",),

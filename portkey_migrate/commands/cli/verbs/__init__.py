@@ -17,6 +17,7 @@ PURPOSES: dict[str, dict[str, str]] = {
         "status": "Shows where each app is, and the next command.",
         "plan": "Shows the steps of a move, each with its undo.",
         "preflight": "Runs every check of the next move. Changes nothing.",
+        "try": "Starts a prepared app on Talos for a test, without a downtime.",
         "graph": "Draws the states of a subject as a Mermaid diagram.",
     },
     "Move": {

@@ -36,7 +36,7 @@ def _can_be_copied(text: str) -> bool:
     return first in _PROGRAMS or text[:1] in (" ", "#", "-", "{", "[") or (first.endswith(":") and first != "commit:")
 
 
-def with_deletions(line: Line) -> list[Block]:
-    """A text about what a rollback has left, with each command that deletes something on a line of its own."""
-    parts = re.split(r"(?<=with all its contents:) `([^`]+)`\.? ?", line.text)
+def with_commands(line: Line) -> list[Block]:
+    """A text about what a rollback or a trial has left, with each long command on a line of its own."""
+    parts = re.split(r"(?:(?<=with all its contents:)|(?<=To look at it:)) `([^`]+)`\.? ?", line.text)
     return [Command(part, label=" " * (line.indent - 1)) if n % 2 else line._replace(text=part) for n, part in enumerate(parts) if part or not n]

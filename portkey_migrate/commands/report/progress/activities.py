@@ -46,6 +46,12 @@ _STEPS = (
     ("Unmount the data disk", "", "unmount-on-k3s unmount-on-talos"),
     ("Mount the data disk", "", "mount-on-k3s mount-on-talos"),
     ("Map the USB device", "Remove the USB device", "map-usb-device"),
+    # ---- trials ----
+    ("Create the trial", "Remove the trial", "trial-namespace trial-setting trial-object"),
+    ("Copy the volumes", "", "trial-copy"),
+    ("Cut it off, and prove that", "", "trial-prover trial-policy"),
+    ("Start and watch the app", "", "trial-pod trial-verdict"),
+    ("", "", "end-trial-copy discard-trial-volume trial-removal"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),
     ("Remove it from K3s' etcd", "", "remove-etcd-member"),

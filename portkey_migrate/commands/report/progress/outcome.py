@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import failures
-from portkey_migrate.commands.report.drawing.fixes import with_deletions
+from portkey_migrate.commands.report.drawing.fixes import with_commands
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.core.text import listed
 
@@ -25,6 +25,7 @@ class OutcomePage(NamedTuple):
     error: Any = None
     world: str = ""
     is_short: bool = False  # on a terminal, the subjects that have reached the same state share a line
+    details: Mapping[str, Any] = {}  # further keys of the document
 
     def names(self) -> list[str]:
         return [self.subject] if self.subject else []
@@ -39,10 +40,11 @@ class OutcomePage(NamedTuple):
             "world": self.world,
             "lines": list(self.lines),
             "error": failures.document(self.error) if self.error is not None else None,
+            **self.details,
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        return [block for line in (_grouped(self.lines) if self.is_short and not wide else self.lines) for block in with_deletions(Line(line))]
+        return [block for line in (_grouped(self.lines) if self.is_short and not wide else self.lines) for block in with_commands(Line(line))]
 
 
 def _grouped(lines: Sequence[str]) -> list[str]:

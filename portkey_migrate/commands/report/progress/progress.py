@@ -9,6 +9,7 @@ from typing import Any
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Line, Lines, complete, shown
+from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration
 
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
@@ -85,6 +86,8 @@ class Progress:
 
     def _on_begin(self, event: Mapping[str, Any]) -> list[str]:
         back = event.get("direction") == "back"
+        if event["subject"].startswith(TASK_PREFIX):
+            return [f"{tried_app(event['subject'])}   {'removal of its trial' if back else 'trial'}"]
         way = "back to" if back and event["leaves"] == event["reaches"] else f"{event['leaves']} ->"
         lines = [f"{event['subject']}   {way} {event['reaches']}{' (rollback)' if back else ''}"]
         if event.get("automatic"):
@@ -139,7 +142,7 @@ class Progress:
         return [f"{line} ({event['name']}), sent {words.clock(sent, sent, self._tz)}, {result}. Checking the result."]
 
     def _on_state(self, event: Mapping[str, Any]) -> list[str]:
-        return [f"{event['subject']} is {event['state']}"]
+        return [] if event["subject"].startswith(TASK_PREFIX) else [f"{event['subject']} is {event['state']}"]
 
     def _on_down(self, event: Mapping[str, Any]) -> list[str]:
         since = event.get("since")

@@ -17,6 +17,7 @@ from portkey_migrate.commands.report.drawing.pages import shown
 from portkey_migrate.commands.report.progress.activities import Activity, activity_of
 from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, Progress, escaped
 from portkey_migrate.core.items import Check, Confirm, Question
+from portkey_migrate.core.model.trials import TASK_PREFIX
 from portkey_migrate.core.text import count, duration, listed
 
 _TITLE, _BAR = 28, 20  # columns
@@ -59,7 +60,7 @@ class ShortProgress:
         if say is None:
             return self._notes.lines({**event, "subject": ""})
         event = escaped(event)
-        subject = self._subjects.setdefault(event["subject"], _Subject(event["subject"].rpartition("/")[2]))
+        subject = self._subjects.setdefault(event["subject"], _Subject(event["subject"].removeprefix(TASK_PREFIX).rpartition("/")[2]))
         if "since" in event:
             subject.limit = float(event.get("budget") or 0.0)
             subject.down = words.outage(float(event.get("down") or 0.0), subject.limit)

@@ -12,6 +12,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.status.serving import RollbackEnd
 from portkey_migrate.core import soaks
+from portkey_migrate.core.model.trials import TrialResult
 from portkey_migrate.core.text import count
 
 INTERRUPTED = "Interrupted: "  # the beginning of the sentence about a move whose command has died
@@ -49,6 +50,7 @@ class SubjectStatus(NamedTuple):
     routed: str = ""  # like `serves`; for an app that is down, the cluster to which its route leads
     rollback_end: RollbackEnd | None = None  # since when it can no longer be rolled back without loss
     strategy: str = ""
+    trial: TrialResult | None = None  # of a prepared app
 
     @property
     def name(self) -> str:
@@ -291,4 +293,5 @@ def _document(one: SubjectStatus) -> dict[str, Any]:
         "losslessRollbackEnded": {"at": words.utc(one.rollback_end.at), "why": one.rollback_end.why} if one.rollback_end else None,
         "known": [{"about": topic, "said": text} for topic, text in one.facts],
         "fix": list(one.fixes),
+        **({"trial": {"result": one.trial.outcome, "startSeconds": one.trial.start_seconds}} if one.trial is not None else {}),
     }

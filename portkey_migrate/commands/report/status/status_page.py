@@ -16,6 +16,7 @@ from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, 
 from portkey_migrate.core.text import age, listed
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord, since_last_rollback
+from portkey_migrate.journal.trials import RecordedTrial
 
 _GATES = {"operator": "ready for the next step", "soak": "soaking"}
 #: Effects that a check of an app's data confirms. They are the evidence of the first line.
@@ -45,6 +46,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     known = {one.id: _MovesOfSubject(moving.get(one.id), last.get(one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
     ends = serving.rollback_ends(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, ends.get(subject.id)) for subject in snapshot.subjects]
+    statuses = [_with_trial(status, snapshot.trials.get(status.subject), now, tz) for status in statuses]
     serving_: dict[str, dict[str, int]] = {}
     for serves, states in snapshot.serving.items():
         for state, number in states.items():
@@ -85,6 +87,15 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     )
     restore = ("migrate state restore", "a restore is unfinished, so this can be outdated")
     return report._replace(next=[restore]) if snapshot.is_restoring and not snapshot.untrusted else report
+
+
+def _with_trial(status: SubjectStatus, trial: RecordedTrial | None, now: datetime, tz: tzinfo | None) -> SubjectStatus:
+    if trial is None or not status.prepared:
+        return status
+    summary = f"its trial of {words.clock(trial.at, now, tz)} {trial.result.summary if trial.result is not None else 'has no result'}"
+    left = f"`migrate rollback {words.arguments(status.subject)}` removes it from Talos" if trial.is_left else ""
+    facts = [("trial", ". ".join(trial.result.findings))] if trial.result is not None else []
+    return status._replace(note="; ".join(filter(None, (status.note, summary, left))), facts=(*status.facts, *facts), trial=trial.result)
 
 
 def _with_changes(status: SubjectStatus, at: str, what: str, tz: tzinfo | None) -> SubjectStatus:

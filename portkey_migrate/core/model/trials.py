@@ -1,0 +1,35 @@
+"""What the journal has of `migrate try`: a task for each app, and the result of one of its steps."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from portkey_migrate.core.text import duration
+
+TRIAL = "trial"  # the method of the task
+TASK_PREFIX = "task/migrate-try-"
+JUDGING_STEP = "judge-trial"  # the values of its result are a `TrialResult`
+PASSED, FAILED, INCONCLUSIVE = "passed", "failed", "inconclusive"
+
+
+def trial_task(app_id: str) -> str:
+    return TASK_PREFIX + app_id.partition("/")[2]
+
+
+def tried_app(task_id: str) -> str:
+    return f"app/{task_id.removeprefix(TASK_PREFIX)}"
+
+
+@dataclass(frozen=True)
+class TrialResult:
+    outcome: str
+    start_seconds: float | None  # until the app was ready and answered; None: it did not come so far
+    findings: Sequence[str]  # sentences, without their full stops
+
+    @property
+    def summary(self) -> str:
+        """The rest of a sentence about the trial: `passed, with a start in 4s`."""
+        outcome = f"was {INCONCLUSIVE}" if self.outcome == INCONCLUSIVE else self.outcome
+        return outcome if self.start_seconds is None else f"{outcome}, with a start in {duration(math.ceil(self.start_seconds))}"

@@ -1,0 +1,196 @@
+"""Reads what the trial of an app consists of, from the objects that its preparation has brought to Talos. It changes nothing."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any, NamedTuple
+
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.assignment.references import settings_of
+from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.storage.helper_pods import place_of_app
+from portkey_migrate.apps.workloads.pod_security import needs_privileged
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
+from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, is_off
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Fields, Ref, Volume, value_at
+from portkey_migrate.core.model.answers import CLOSED
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data.downtime import seconds_for_pods, seconds_until_rollback
+from portkey_migrate.moves.trial.isolation import Isolation, read_isolation
+from portkey_migrate.moves.trial.pods import AppPod, contained, pods_of
+from portkey_migrate.moves.trial.verdict import Expected
+from portkey_migrate.moves.trial.volumes import claim_of_copy, spec_of_copy, why_not_copied
+from portkey_migrate.traffic.answers.asking import Place
+from portkey_migrate.traffic.answers.record import read_answers
+
+_HOST_OF_URL = re.compile(r"://(?:\S*@)?([a-z0-9][a-z0-9.-]*)", re.IGNORECASE)
+_THIS_POD = ("localhost", "127.0.0.1", "0.0.0.0")  # noqa: S104 (an address that settings name)
+
+
+class Copy(NamedTuple):
+    """The throwaway copy of one volume."""
+
+    volume: Volume
+    claim: str
+    spec: Fields
+    place: Fields  # decides on which node its volume is created
+
+
+@dataclass(frozen=True)
+class Draft:
+    namespace: str
+    isolation: Isolation
+    pods: Sequence[AppPod]
+    settings: Sequence[ObjectKey]  # the Secrets and ConfigMaps that they read
+    services: Mapping[ObjectKey, Fields]  # the spec of each in the trial
+    copies: Sequence[Copy]
+    limit: int  # bytes; a larger volume starts empty
+    places: Mapping[str, Expected]
+    needs: tuple[str, ...]  # what the app uses outside the trial
+    empty: tuple[str, ...]  # a sentence for each volume that cannot be copied
+    patience: float  # seconds for the start
+
+
+def read_draft(context: Context, namespace: str, limit: int) -> Draft:
+    """`context`: of the app. Raises `Blocked` if it cannot be tried."""
+    inventory, originals = inventory_of(context), [*_pods(context)]
+    if not originals:
+        raise Blocked("it has no Deployment, StatefulSet or DaemonSet that runs, and a trial starts neither CronJobs nor operators")
+    mounted = {(pod.namespace, claim) for pod in originals for claim in claims_of({"spec": pod.spec})}
+    obstacles = {volume: why_not_copied(volume, context) for volume in inventory.volumes if (volume.namespace, volume.claim) in mounted}
+    claims = {volume: "" if obstacle else claim_of_copy(volume.namespace, volume.claim, namespace) for volume, obstacle in obstacles.items()}
+    pods = [contained(pod, {volume.claim: claim for volume, claim in claims.items() if volume.namespace == pod.namespace}) for pod in originals]
+    _refuse_privileges(pods)
+    settings, services = _settings(context, pods), _services(context, pods)
+    _refuse_equal_names([*(ObjectKey("Pod", pod.namespace, pod.name) for pod in pods), *settings, *services])
+    return Draft(
+        namespace,
+        read_isolation(context),
+        pods,
+        [key for key, is_token in settings.items() if not is_token],
+        services,
+        [
+            Copy(volume, claim, spec_of_copy(volume, limit, context), _place(context, volume, claim, pods))
+            for volume, claim in claims.items()
+            if claim
+        ],
+        limit,
+        dict(_places(context, services, namespace)),
+        tuple(dict.fromkeys([*_needs(context, pods, services), *(f"the token {key.name}" for key, is_token in settings.items() if is_token)])),
+        tuple(f"Claim {volume.label} was empty, because {obstacle}" for volume, obstacle in obstacles.items() if obstacle),
+        _patience(context),
+    )
+
+
+def _patience(context: Context) -> float:
+    """A move with a downtime keeps a part of its limit for the rollback."""
+    limit = context.app.outage if context.app is not None and context.rollback_seconds else 0.0
+    return seconds_until_rollback(limit, context.rollback_seconds) if limit else seconds_for_pods(context)
+
+
+def _pods(context: Context) -> Iterator[AppPod]:
+    """They lose their ServiceAccount, so they get its logins for registries."""
+    for member in inventory_of(context).members:
+        if member.kind not in OWNERS or is_off(member):
+            continue
+        workload = context.get(member.ref("target")).object
+        if workload is None:
+            raise Blocked(f"Talos lacks {member.kind} {member.namespace}/{member.name}", hint=f"migrate preflight {context.subject}")
+        for pod in pods_of(member, workload):
+            account = context.get(Ref("target", "ServiceAccount", pod.namespace, pod.spec.get("serviceAccountName") or "default")).object
+            yield pod._replace(spec={"imagePullSecrets": value_at(account, "imagePullSecrets") or [], **pod.spec})
+
+
+def _refuse_privileges(pods: Sequence[AppPod]) -> None:
+    for pod in (pod for pod in pods if needs_privileged(pod.spec)):
+        shared = [key for key in ("hostNetwork", "hostPID", "hostIPC") if pod.spec.get(key)]
+        what = f"has `{shared[0]}`" if shared else "is privileged, or has a capability that the profile `baseline` forbids"
+        raise Blocked(f"Pod {pod.name} {what}, so it cannot be cut off")
+
+
+def _refuse_equal_names(keys: Sequence[ObjectKey]) -> None:
+    for (kind, name), number in Counter((key.kind, key.name) for key in keys).items():
+        if number > 1:
+            raise Blocked(f"it needs {number} objects {kind}/{name}, and a trial has only one namespace")
+
+
+def _settings(context: Context, pods: Sequence[AppPod]) -> dict[ObjectKey, bool]:
+    """Those that Talos has, and whether each is the token of an account. A Pod that lacks one fails as it would in the move."""
+    keys = {ObjectKey(kind, pod.namespace, name) for pod in pods for kind in ("Secret", "ConfigMap") for name, _ in settings_of(pod.spec, kind)}
+    found = {key: context.get(key.ref("target")).object for key in sorted(keys)}
+    return {key: setting.get("type") == ACCOUNT_TOKEN for key, setting in found.items() if setting is not None}
+
+
+def _services(context: Context, pods: Sequence[AppPod]) -> dict[ObjectKey, Fields]:
+    """The Services that select the Pods, without addresses and node ports. They are read on K3s, where no relay stands for the app."""
+    services: dict[ObjectKey, Fields] = {}
+    for pod in pods:
+        for service in context.list("source", "Service", pod.namespace):
+            spec, name = service["spec"], service["metadata"]["name"]
+            is_ours = name.startswith("pm-")
+            if not is_ours and spec.get("selector") and spec["selector"].items() <= pod.labels.items():
+                ports = [{key: value for key, value in port.items() if key != "nodePort"} for port in spec.get("ports") or ()]
+                kept = {key: spec[key] for key in ("selector", "publishNotReadyAddresses") if key in spec}
+                headless = {"clusterIP": "None"} if spec.get("clusterIP") == "None" else {}
+                services[ObjectKey("Service", pod.namespace, name)] = {**kept, **headless, "ports": ports}
+    return services
+
+
+def _place(context: Context, volume: Volume, claim: str, pods: Sequence[AppPod]) -> Fields:
+    """As for the real copy, but beside the other copies of the same Pod."""
+    together = next(claims for pod in pods if claim in (claims := claims_of({"spec": pod.spec})))
+    others = [{"name": other, "persistentVolumeClaim": {"claimName": other}} for other in sorted(together - {claim})]
+    return {**place_of_app(context, "target", volume.namespace, volume.claim), "volumes": others}
+
+
+def _needs(context: Context, pods: Sequence[AppPod], services: Mapping[ObjectKey, Fields]) -> Iterator[str]:
+    """What the objects of the app name outside the trial. An app can make its first call there long after its start."""
+    inventory, assignment = inventory_of(context), read_assignment(context)
+    yield from (lack for pod in pods for lack in pod.lacks)
+    known = {key.name for key in services}
+    for member in (member for member in inventory.members if member.kind != "CronJob" and not is_off(member)):
+        called = sorted(assignment.calls_of(ObjectKey(member.kind, member.namespace, member.name)) - {*services})
+        known |= {key.name for key in called}
+        yield from (f"Service {key.namespace}/{key.name}" for key in called)
+        if member.kind not in OWNERS:
+            yield f"{member.kind.partition('.')[0]} {member.name}, which an operator runs"
+    own = {*_THIS_POD, *(host.name for host in inventory.hosts)}
+    for container in (container for pod in pods for container in containers_of(pod.spec)):
+        texts = [*container.get("args", ()), *(variable.get("value", "") for variable in container.get("env", ()))]
+        for host in (host.lower() for text in texts for host in _HOST_OF_URL.findall(text)):
+            is_service = host.partition(".")[0] in known and (host.count(".") <= 1 or ".svc" in host)
+            if host not in own and not is_service:
+                yield f"{host}, which its settings name"
+
+
+def _places(context: Context, services: Mapping[ObjectKey, Fields], namespace: str) -> Iterator[tuple[str, Expected]]:
+    """Each place that a Pod of the trial would serve, with the answer of K3s now."""
+    for place, answer, _ in read_answers(context, inventory_of(context))[0]:
+        served = place.host or place.open_port
+        if served is None or answer.connection == CLOSED:
+            continue
+        service = served.service_ref("source")
+        if (key := ObjectKey(service.kind, service.namespace, service.name)) in services:
+            request = {"address": f"{with_address(key, services)}.{namespace}.svc:{served.port}", "path": place.path, "headers": _headers(place)}
+            yield place.label, Expected(request, answer.status if place.path else int(HTTPStatus.OK), answer.service_status)
+
+
+def with_address(key: ObjectKey, services: Mapping[ObjectKey, Fields]) -> str:
+    """The name of the Service that has an address for this one. A headless Service gets a second one beside it."""
+    return f"pm-address-{sorted(services).index(key)}" if "clusterIP" in services[key] else key.name
+
+
+def _headers(place: Place) -> dict[str, Any]:
+    """What an ingress controller adds. The client has an address that is reserved for examples."""
+    if place.host is None:
+        return {}
+    name, client = place.host.asked_name, "192.0.2.1"
+    forwarded = {"For": client, "Host": name, "Port": str(place.port), "Proto": "https" if place.host.uses_tls else "http"}
+    return {"Host": name, "X-Real-Ip": client, "Accept": "*/*", **{f"X-Forwarded-{key}": value for key, value in forwarded.items()}}

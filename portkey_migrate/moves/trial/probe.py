@@ -1,0 +1,128 @@
+"""The program that looks at a trial from inside. It runs in Pods as `python3 -c TEXT COMMAND SETTINGS`, and prints a JSON object on each line.
+
+It needs only the standard library. `SETTINGS` is a JSON object with the arguments of the function `COMMAND`.
+"""
+
+from __future__ import annotations
+
+import http.client
+import ipaddress
+import json
+import signal
+import socket
+import ssl
+import struct
+import sys
+import time
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+_CUT_OFF = Path("/tmp/cut-off")  # noqa: S108 (of its own container, so a restart has to prove it again)
+_SYN_SENT = "02"  # the state of a TCP connection whose peer has not answered
+_MOST_CALLS = 200  # an app can scan a whole network
+_TIMEOUT = 5.0  # seconds for an answer of the app
+
+
+def _say(**fields: object) -> None:
+    sys.stdout.write(f"{json.dumps(fields)}\n")
+    sys.stdout.flush()
+
+
+def connects(address: str) -> bool:
+    """`address`: HOST:PORT. The time allows for one lost packet."""
+    host, _, port = address.rpartition(":")
+    with suppress(OSError), socket.create_connection((host, int(port)), timeout=1.5):
+        return True
+    return False
+
+
+def is_cut_off(outside: list[str], dns: str) -> bool:
+    """Without DNS nothing is proved, because the network of the Pod may only be late."""
+    has_dns = connects(dns)
+    with ThreadPoolExecutor() as threads:
+        reached = [address for address, is_open in zip(outside, threads.map(connects, outside), strict=True) if is_open]
+    _say(reached=reached, dns=has_dns)
+    return has_dns and not reached
+
+
+def unanswered_calls() -> Iterator[str]:
+    """The addresses to which any container of this Pod is trying to connect."""
+    for table in filter(Path.exists, (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))):
+        for _, _, peer, state, *_ in map(str.split, table.read_text(encoding="ascii").splitlines()[1:]):
+            if state == _SYN_SENT:
+                host, _, port = peer.partition(":")
+                words = struct.iter_unpack(">I", bytes.fromhex(host))  # the kernel prints each word as a number of the processor
+                address = ipaddress.ip_address(b"".join(struct.pack("=I", word) for (word,) in words))
+                yield f"{getattr(address, 'ipv4_mapped', None) or address}:{int(port, 16)}"
+
+
+def answer_at(address: str, path: str, headers: Mapping[str, str]) -> dict[str, Any]:
+    """The `status` of a request, and the `error` if there is none. Without a `path`, a connection counts as 200."""
+    if not path:
+        return {"status": http.HTTPStatus.OK} if connects(address) else {"status": 0, "error": "no connection"}
+    plain = _request(http.client.HTTPConnection(address, timeout=_TIMEOUT), path, headers)
+    if plain["status"] not in (0, http.HTTPStatus.BAD_REQUEST):  # servers with TLS answer a plain request in one of these ways
+        return plain
+    any_certificate = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    any_certificate.check_hostname, any_certificate.verify_mode = False, ssl.CERT_NONE
+    secure = _request(http.client.HTTPSConnection(address, timeout=2.0, context=any_certificate), path, headers)
+    return secure if secure["status"] else plain
+
+
+def _request(connection: http.client.HTTPConnection, path: str, headers: Mapping[str, str]) -> dict[str, Any]:
+    try:
+        with closing(connection):
+            connection.request("GET", path, headers=headers)
+            return {"status": connection.getresponse().status}
+    except (OSError, ValueError, http.client.HTTPException) as error:  # its text could quote the app, or a token in the path
+        return {"status": 0, "error": getattr(error, "strerror", None) or type(error).__name__}
+
+
+# ---- commands ----
+
+
+def reach(outside: list[str], dns: str) -> None:
+    """Says again and again which addresses this Pod reaches."""
+    while True:
+        is_cut_off(outside, dns)
+        time.sleep(1)
+
+
+def watch(outside: list[str], dns: str) -> None:
+    """Lets the app in this Pod start once it is cut off, and then says whom it tries to call."""
+    while not is_cut_off(outside, dns):
+        time.sleep(1)
+    _CUT_OFF.touch()
+    began, calls = time.time(), set[str]()
+    _say(began=began, calls=[])
+    while True:
+        if (new := set(unanswered_calls()) - calls) and len(calls) < _MOST_CALLS:
+            calls |= new
+            _say(began=began, calls=sorted(calls))
+        time.sleep(0.2)
+
+
+def hold() -> None:
+    """The startup probe of `watch`. Until it ends, the kubelet starts no other container of the Pod."""
+    while not _CUT_OFF.exists():
+        time.sleep(0.1)
+
+
+def ask(requests: Mapping[str, Mapping[str, Any]]) -> None:
+    """Says again and again how the app answers at each place, and `since` when."""
+    answers: dict[str, dict[str, Any]] = {}
+    while True:
+        for place, request in requests.items():
+            answer, earlier = answer_at(**request), answers.get(place, {})
+            answers[place] = {**answer, "since": earlier["since"] if earlier.get("status") == answer["status"] else time.time()}
+        _say(answers=answers)
+        time.sleep(1)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # the first process of a container ignores signals that it does not handle
+    commands: dict[str, Callable[..., None]] = {"reach": reach, "watch": watch, "hold": hold, "ask": ask}
+    commands[sys.argv[1]](**json.loads(sys.argv[2]))

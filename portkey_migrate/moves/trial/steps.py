@@ -1,0 +1,304 @@
+"""The steps that build a trial in its namespace, watch it, and remove it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from datetime import datetime
+from typing import Any, ClassVar
+
+from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.objects.copying import copy_of
+from portkey_migrate.apps.storage.helper_pods import PATIENCE, placed, why_it_failed
+from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, hanging_containers, newest_warning, problems_of
+from portkey_migrate.apps.workloads.pod_security import ENFORCE
+from portkey_migrate.core.cluster.conditions import condition_of
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.trials import JUDGING_STEP
+from portkey_migrate.core.steps import Step
+from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.moves.trial.isolation import DNS_PORT, Isolation, lets_out
+from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
+from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
+from portkey_migrate.moves.trial.volumes import STARTS_EMPTY
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
+
+#: The Pods that prove that the trial is cut off, and that ask the app.
+PROVER, ASKER = "pm-prover", "pm-asker"
+Pod = Mapping[str, Any]
+_EACH_SECOND: Mapping[str, Any] = {RETRY_AFTER: 1.0}
+
+
+class MakeTrialNamespace(Step):
+    """Creates the namespace of a trial. With its profile, the API server itself refuses a Pod that could reach its node."""
+
+    kind = "trial-namespace"
+    name_format = "namespace:{trial}"
+    verbs = ("get", "create", "delete")
+    timeout = 2 * PATIENCE
+    trial: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", "Namespace", "", self.trial)
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if observed.object is not None:
+            kubectl, name = kube_of(context, "target").kubectl(), shell_word(self.trial)
+            fix = f"If it is left from another trial: {kubectl} -n {name} delete pods --all && {kubectl} delete namespace {name}"
+            raise Blocked(f"Talos has a namespace {self.trial} already", why=fix)
+        return {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"metadata.labels": {ENFORCE: "baseline"}}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.after is not None:  # no Pod is admitted before that account exists
+            return ok() if context.exists(Ref("target", "ServiceAccount", self.trial, "default")) else not_yet("it has no ServiceAccount yet")
+        if not context.exists(change.ref):
+            return ok("deleted")
+        # One API service that does not answer keeps every namespace. That must not keep the app from moving.
+        is_late = context.seconds_since(f"deleted:{self.trial}") > PATIENCE
+        return warn(f"namespace {self.trial} is still being deleted") if is_late else not_yet("it is being deleted", **_EACH_SECOND)
+
+
+class _OfObject(Step):
+    name_format = "{kind}:{object}"
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+    undoes_nothing = True  # it ends with the namespace
+    trial: str
+    object_kind: str
+    object: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("target", self.object_kind, self.trial, self.object)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        """A controller can have put its own Secret or ConfigMap into the new namespace."""
+        return {MADE_BY_FIELD: context.key} if observed.object is None else {}
+
+
+class MakeTrialObject(_OfObject):
+    """Creates a Service or a claim."""
+
+    kind = "trial-object"
+    spec: Fields
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"spec": self.spec}
+
+
+class CopyIntoTrial(_OfObject):
+    """Copies a Secret or a ConfigMap that the preparation has brought to Talos."""
+
+    kind = "trial-setting"
+    name_format = "{kind}:{object_kind}/{object}"
+    namespace: str
+
+    def sent_only(self, context: Context) -> Fields:
+        return copy_of(Ref("target", self.object_kind, self.namespace, self.object), context)
+
+
+class RemoveFromTrial(_OfObject):
+    """Deletes an object, and waits until it is gone. A Pod that outlived the policy of its namespace would no longer be cut off."""
+
+    kind = "trial-removal"
+    timeout = 5 * PATIENCE
+
+    @property
+    def batch(self) -> str:
+        return f"remove:{self.object_kind}"
+
+    def desired(self, observed: Observation, context: Context) -> None:
+        return None
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any((change.ref.kind, change.ref.name) == (self.object_kind, self.object) for change in recorded_changes.values())
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        watch = Ref("target", self.object_kind, self.trial, "")
+        return not_yet(f"{self.object_kind} {self.object} has not ended", watch) if context.exists(change.ref) else ok("deleted")
+
+
+# ---- the proof ----
+
+
+class StartProver(_OfObject):
+    """Starts the probe before there is a policy. An address that it never reaches would prove nothing later."""
+
+    kind = "trial-prover"
+    timeout = 5 * PATIENCE  # its node may have to pull the image
+    isolation: Isolation
+
+    def sent_only(self, context: Context) -> Fields:
+        return _probe_pod(context, "reach", self.isolation.settings)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        report = _report_of(context, self.trial, PROVER)
+        if not report:
+            return _while_silent(context, change.ref)
+        reached = {self.isolation.outside[address] for address in report["reached"]}
+        if reached and report["dns"]:
+            return ok(f"without a policy, it reaches {listed(sorted(reached))}")
+        text = f"even without a policy, the probe does not reach {listed([*self.isolation.outside]) if report['dns'] else 'DNS'}"
+        return _for_a_while(context, f"{text}, so it cannot prove that a trial is cut off")
+
+
+class CutOff(_OfObject):
+    """Creates the NetworkPolicy, and waits until the probe reaches only DNS."""
+
+    kind = "trial-policy"
+    timeout = 2 * PATIENCE
+    isolation: Isolation
+
+    def sent_only(self, context: Context) -> Fields:
+        return {"spec": self.isolation.policy}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        for kind in ("NetworkPolicy", "CiliumNetworkPolicy.cilium.io"):
+            for policy in filter(lets_out, readable(context, "target", kind) or ()):
+                if policy["metadata"]["namespace"] == self.trial and not value_at(policy, MADE_BY_FIELD):
+                    return block(f"the new namespace has got the policy {policy['metadata']['name']}, which allows connections out")
+        report = _report_of(context, self.trial, PROVER)
+        if not report:
+            return _while_silent(context, Ref("target", "Pod", self.trial, PROVER))
+        return _leak(context, self.isolation, "the probe", report) or ok("it reaches only DNS")
+
+
+def _leak(context: Context, isolation: Isolation, who: str, report: Mapping[str, Any]) -> CheckResult | None:
+    """None: the Pod is cut off, or has not said anything yet."""
+    if reached := sorted({isolation.outside[address] for address in report.get("reached", ())}):
+        return _for_a_while(context, f"{who} still reaches {listed(reached)}: Talos does not enforce the NetworkPolicy of the trial")
+    return None if report.get("dns", True) else _for_a_while(context, f"with the NetworkPolicy of the trial, {who} does not reach DNS")
+
+
+def _for_a_while(context: Context, problem: str) -> CheckResult:
+    """A policy needs some seconds to reach a node."""
+    return block(problem) if context.seconds_since(problem) > PATIENCE / 2 else not_yet("the probe tries the network", **_EACH_SECOND)
+
+
+def _probe_pod(context: Context, command: str, settings: Mapping[str, Any]) -> Fields:
+    return placed({"containers": [probe_container(helper_image(context, COPY_IMAGE), command, settings)]}, {})
+
+
+def _report_of(context: Context, trial: str, pod: str) -> Mapping[str, Any]:
+    """The last line of the probe in a Pod; {} if there is none."""
+    records = kube_of(context, "target").log_records(namespace=trial, pod=pod, container=PROBE, lines=2)["records"]
+    return records[-1] if records else {}
+
+
+def _while_silent(context: Context, ref: Ref) -> CheckResult:
+    pod = context.get(ref).object
+    if pod is None or why_it_failed(pod):
+        return block(f"the Pod {ref.name} of `migrate` {why_it_failed(pod) or 'was deleted'}")
+    return not_yet(explain(context, ref, [pod])[0] or f"the Pod {ref.name} of `migrate` has not reported yet", **_EACH_SECOND)
+
+
+# ---- the app ----
+
+
+class StartTrialPod(_OfObject):
+    """Creates a Pod of the app. In it, a name such as `db.wiki.svc` leads to the Service of the trial, and not to the real one."""
+
+    kind = "trial-pod"
+    labels: Mapping[str, str]
+    spec: Fields
+    isolation: Isolation
+    names: Mapping[str, str]  # SERVICE.NAMESPACE → the Service of the trial that stands for it
+
+    def sent_only(self, context: Context) -> Fields:
+        addresses = {service["metadata"]["name"]: service["spec"]["clusterIP"] for service in context.list("target", "Service", self.trial)}
+        aliases = [{"ip": addresses[own], "hostnames": [name, f"{name}.svc", f"{name}.svc.cluster.local"]} for name, own in self.names.items()]
+        spec = {**self.spec, "hostAliases": [*self.spec.get("hostAliases", ()), *aliases]}
+        return {"metadata.labels": self.labels, "spec": behind_probe(spec, helper_image(context, COPY_IMAGE), self.isolation.settings)}
+
+
+class JudgeTrial(_OfObject):
+    """Starts the Pod that asks the app, and watches until there is a verdict. The step succeeds with any verdict, which its result has."""
+
+    kind = "trial-verdict"
+    name_format = JUDGING_STEP
+    timeout = 86_400.0  # `patience` ends it
+    isolation: Isolation
+    pods: tuple[str, ...]
+    places: Mapping[str, Expected]
+    needs: tuple[str, ...]
+    empty: tuple[str, ...]
+    patience: float
+
+    def sent_only(self, context: Context) -> Fields:
+        return _probe_pod(context, "ask", {"requests": {place: expected.request for place, expected in self.places.items()}})
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        seconds = context.seconds_since(f"began:{self.name}")
+        pods = {name: pod for pod in context.list("target", "Pod", self.trial) if (name := pod["metadata"]["name"]) in self.pods}
+        if missing := [name for name in self.pods if name not in pods]:
+            return block(f"Pod {missing[0]} was deleted")
+        reports = {name: _report_of(context, self.trial, name) for name in (*pods, ASKER)}
+        for name, report in reports.items():
+            if leak := _leak(context, self.isolation, f"Pod {name}", report):
+                return leak
+            if not report and (name == ASKER or is_ready(pods[name])):  # its calls or the answers are unknown
+                silence = _while_silent(context, Ref("target", "Pod", self.trial, name))
+                return silence.changed(verdict="block") if seconds > self.patience else silence
+        seen = self._sighting(context, seconds, pods, reports)
+        if (result := verdict(seen, self.patience)) is None:
+            return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **_EACH_SECOND)
+        return ok(result.outcome, **asdict(result))
+
+    def _sighting(self, context: Context, seconds: float, pods: Mapping[str, Pod], reports: Mapping[str, Mapping[str, Any]]) -> Sighting:
+        answers = reports[ASKER]["answers"]
+        restarts = [status["restartCount"] for pod in pods.values() for status in value_at(pod, "status.containerStatuses") or ()]
+        changes = [restarts, [condition_of(pod, "Ready") for pod in pods.values()], [answer["since"] for answer in answers.values()]]
+        unready = [name for name, pod in pods.items() if not is_ready(pod)]
+        too_large = (result.values[STARTS_EMPTY] for result in context.results.values() if STARTS_EMPTY in result.values)
+        return Sighting(
+            seconds,
+            context.seconds_since(f"unchanged:{changes}"),
+            unready=[_why_unready(context, Ref("target", "Pod", self.trial, name), pods[name]) for name in unready],
+            is_hopeless=cannot_start([*pods.values()]),
+            answers=[(place, self.places[place], Answer(answer["status"], error=answer.get("error", ""))) for place, answer in answers.items()],
+            causes=self._causes(context, answers),
+            calls=self._outside(context, [call for report in reports.values() for call in report.get("calls", ())]),
+            needs=self.needs,
+            empty=[*self.empty, *too_large],
+            start_seconds=None if unready else _start_seconds([*pods.values()], [*reports.values()]),
+        )
+
+    def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:
+        networks = [networks_of_nodes(context, side) for side in ("source", "target")]
+        causes = (explain_refusal(self.places[place].of_route, answer["status"], *networks) for place, answer in answers.items())
+        return [*dict.fromkeys(filter(None, causes))]
+
+    def _outside(self, context: Context, calls: Sequence[str]) -> list[str]:
+        """The calls that would leave the trial. Cilium has replaced the address of a Service with that of a Pod."""
+        owners: dict[str, Mapping[str, Any]] = {}
+        for kind, path in (("Pod", "status.podIP"), ("Service", "spec.clusterIP")) if calls else ():
+            owners |= {value_at(found, path): found["metadata"] for found in context.list("target", kind) if not found["spec"].get("hostNetwork")}
+        names = []
+        for call in calls:
+            host, _, port = call.rpartition(":")
+            namespace = owners.get(host, {}).get("namespace")
+            if namespace != self.trial and host not in ("127.0.0.1", "::1") and (namespace, port) != ("kube-system", str(DNS_PORT)):
+                names.append(self.isolation.outside.get(call) or (f"{call} in namespace {namespace}" if namespace else call))
+        return [*dict.fromkeys(names)]
+
+
+def _why_unready(context: Context, ref: Ref, pod: Pod) -> str:
+    event = newest_warning(context.systems["target"], ref, pod)
+    reasons = [*problems_of(pod), *hanging_containers(pod), *([f"its last warning is {event}"] if event else [])]
+    return f"Pod {ref.name} is not ready: {'; '.join(reasons) or 'its containers have not started'}"
+
+
+def _start_seconds(pods: Sequence[Pod], reports: Sequence[Mapping[str, Any]]) -> float | None:
+    """From the moment at which the app could start until it was ready and answered, by the clocks of Talos. Conditions have whole seconds."""
+    beginnings = [float(report["began"]) for report in reports if "began" in report]
+    ready = [datetime.fromisoformat(condition_of(pod, "Ready")["lastTransitionTime"]).timestamp() for pod in pods]
+    answered = [float(answer["since"]) for report in reports for answer in report.get("answers", {}).values()]
+    return max(round(max([*ready, *answered]) - min(beginnings), 1), 1.0) if beginnings else None

@@ -1,0 +1,91 @@
+"""Judges a trial by what was seen of it. Nothing here reads a cluster.
+
+| its Pods, and its answers beside those of K3s | needs nothing outside | needs something outside |
+|---|---|---|
+| ready and alike | passed | inconclusive |
+| ready, and not comparable | inconclusive | inconclusive |
+| not ready, or different | failed; inconclusive with an empty volume | inconclusive |
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any, Literal
+
+from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.core.model.trials import FAILED, INCONCLUSIVE, PASSED, TrialResult
+from portkey_migrate.core.text import duration, listed
+
+#: Seconds for which a ready app is watched. One without a readiness probe is ready before it crashes, or makes its first call.
+SETTLING = 10.0
+#: Seconds after which an app is given up that does not work and tries to call somebody outside.
+_WAITING_FOR_OTHERS = 60.0
+
+
+@dataclass(frozen=True)
+class Expected:
+    """How K3s answers at one place, and how the trial is asked there."""
+
+    request: Mapping[str, Any]  # the arguments of `probe.answer_at`
+    of_route: int  # the status that a user gets
+    of_pod: int = 0  # the status of a Pod that is asked without the route and its headers; 0: unknown
+
+    def compare(self, status: int) -> Literal["alike", "unclear", "different"]:
+        """The trial has no route. So it lacks what a route can add: a login, a redirect, or another path."""
+        if status == self.of_route:
+            return "unclear" if Answer(status).is_failure else "alike"
+        may_be_of_the_route = Answer(self.of_route).refuses or HTTPStatus.MULTIPLE_CHOICES <= self.of_route < HTTPStatus.BAD_REQUEST
+        if may_be_of_the_route and 0 < status < HTTPStatus.BAD_REQUEST:
+            return "alike" if status == self.of_pod else "unclear"
+        return "unclear" if (status and status == self.of_pod) or Answer(self.of_route).is_failure else "different"
+
+
+@dataclass(frozen=True)
+class Sighting:
+    """A trial at one moment."""
+
+    seconds: float  # since its Pods were created
+    unchanged_for: float  # seconds since a container or an answer has changed
+    unready: Sequence[str] = ()  # for each Pod that is not ready, what Kubernetes says
+    is_hopeless: bool = False  # one of them will not get ready
+    answers: Sequence[tuple[str, Expected, Answer]] = ()  # with the name of each place
+    causes: Sequence[str] = ()  # the likely ones, of answers that differ
+    calls: Sequence[str] = ()  # whom it has tried to reach outside
+    needs: Sequence[str] = ()  # what its settings name outside, and what its Pods lack
+    empty: Sequence[str] = ()  # a sentence for each volume without a copy
+    start_seconds: float | None = None
+
+    @property
+    def problems(self) -> Sequence[str]:
+        return self.unready or self.places("different")
+
+    def places(self, comparison: str) -> list[str]:
+        return [
+            f"{place} {f'answers {answer.status}' if answer.status else f'does not answer ({answer.error})'}"
+            + (f"; K3s answers {expected.of_route or 'nothing'}" if expected.request["path"] else "")
+            for place, expected, answer in self.answers
+            if expected.compare(answer.status) == comparison
+        ]
+
+
+def verdict(seen: Sighting, patience: float) -> TrialResult | None:
+    """None: the app may still be starting. `patience`: the seconds that a move gives it."""
+    is_starting = seen.unready or any(answer.is_failure and expected.compare(answer.status) == "different" for _, expected, answer in seen.answers)
+    has_settled = not is_starting and seen.unchanged_for >= SETTLING
+    limit = patience if is_starting else patience + SETTLING
+    if not (has_settled or seen.is_hopeless or seen.seconds >= limit or (seen.calls and seen.unchanged_for >= _WAITING_FOR_OTHERS)):
+        return None
+    problems = seen.problems or ([] if has_settled else ["Its containers keep restarting, or its answers keep changing"])
+    doubts = [
+        *([f"It has tried to reach {listed(seen.calls)}, from which a trial is cut off"] if seen.calls else []),
+        *([f"A trial lacks {listed(seen.needs, 8)}"] if seen.needs else []),
+    ]
+    if problems:
+        problems = [*problems, *([f"A move would give up after {duration(patience)}"] if seen.seconds >= limit else [])]
+        return TrialResult(INCONCLUSIVE if doubts or seen.empty else FAILED, None, (*problems, *seen.causes, *doubts, *seen.empty))
+    doubts += [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
+    alike = [place for place, expected, answer in seen.answers if expected.compare(answer.status) == "alike"]
+    works = f"Its Pods are ready, and it answers as on K3s at {listed(alike)}" if alike else "Its Pods are ready. No answer was compared"
+    return TrialResult(INCONCLUSIVE if doubts else PASSED, seen.start_seconds, (works, *doubts, *seen.empty))

@@ -1,0 +1,140 @@
+"""The throwaway copies of a trial: which volumes get one, their claims, and the steps that fill and delete them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import field
+from typing import Any
+
+from portkey_migrate.apps.storage.helper_pods import is_for_one_pod, node_of_app
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import is_default_class
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Volume, value_at
+from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.sizes import GIB, mebibytes
+from portkey_migrate.core.steps import Step
+from portkey_migrate.data.copy.copies import FIRST, Pass
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.systems.kube.quantities import value_of
+from portkey_migrate.traffic.relays.policies import COPY_POLICY
+
+CLAIM = "PersistentVolumeClaim"
+#: A value of a result: the sentence about a volume that was too large for a copy.
+STARTS_EMPTY = "starts_empty"
+#: The parameters with which a StorageClass names the folder of a volume, and what makes such a name unique.
+_FOLDER_PARAMETERS, _OWN_NAME = ("pathpattern", "subdir"), re.compile(r"pvc?(\.metadata)?\.?name\b", re.IGNORECASE)
+
+
+def claim_of_copy(namespace: str, claim: str, trial: str) -> str:
+    return Pass(namespace, claim, "source", FIRST, trial).claim_on("target")
+
+
+def why_not_copied(volume: Volume, context: Context) -> str:
+    """Why no Pod of `migrate` can send the volume while the app runs; "" if one can."""
+    claim = context.get(Ref("source", CLAIM, volume.namespace, volume.claim)).object
+    if volume.disk or value_at(claim, "spec.volumeMode") == "Block":
+        return "it is on a disk of its own"
+    if is_for_one_pod(claim):
+        return "only one Pod can mount it"
+    policies = {policy["metadata"]["name"]: policy["spec"] for policy in context.list("source", "NetworkPolicy", volume.namespace)}
+    is_shut_in = any("Egress" in spec.get("policyTypes", ()) and not spec.get("podSelector") for spec in policies.values())
+    return "a NetworkPolicy on K3s lets no copy out" if is_shut_in and COPY_POLICY not in policies else ""
+
+
+def spec_of_copy(volume: Volume, limit: int, context: Context) -> dict[str, Any]:
+    """A claim like that of the real move, if its class creates volumes. Else, and for a share, one of the default class."""
+    real = value_at(context.get(Ref("target", CLAIM, volume.namespace, volume.claim)).object, "spec") or {}
+    volumes = context.list("target", "PersistentVolume")
+    waiting = {found["spec"].get("storageClassName") for found in volumes if not found["spec"].get("claimRef")}  # a claim would get one of these
+    classes = {found["metadata"]["name"]: found for found in context.list("target", "StorageClass")}
+    wanted = [*([] if volume.share else [real.get("storageClassName")]), *(name for name, found in classes.items() if is_default_class(found))]
+    name = next((name for name in wanted if name in classes and name not in waiting and creates_new_volumes(classes[name])), None)
+    if name is None:
+        raise Blocked(
+            f"no StorageClass of Talos is certain to give the copy of claim {volume.namespace}/{volume.claim} a new volume",
+            why="its own class or the default one has to create a folder or a disk for each claim, and must have no unbound PersistentVolume",
+        )
+    size = min(value_of(value_at(real, "resources.requests.storage") or "1Gi"), max(2 * limit, GIB))
+    is_shared = name == real.get("storageClassName") and "ReadWriteMany" in real["accessModes"]
+    return {
+        "storageClassName": name,
+        "accessModes": ["ReadWriteMany" if is_shared else "ReadWriteOnce"],
+        "resources": {"requests": {"storage": str(int(size))}},
+    }
+
+
+def creates_new_volumes(storage_class: Mapping[str, Any]) -> bool:
+    """A class with a fixed folder would give the trial real data, and delete that afterwards."""
+    folders = (value for key, value in (storage_class.get("parameters") or {}).items() if key.lower() in _FOLDER_PARAMETERS)
+    return not storage_class["provisioner"].endswith("/no-provisioner") and all(map(_OWN_NAME.search, folders))
+
+
+class CopyForTrial(CopyVolume):
+    """One pass into the throwaway copy of a volume. The app writes meanwhile, so a short second pass follows the first one."""
+
+    kind = "trial-copy"
+    trial: str = ""  # its namespace
+    limit: int = 0  # bytes
+    place: Fields = field(default_factory=dict)  # of the receiver
+
+    @property
+    def _pass(self) -> Pass:
+        return Pass(self.namespace, self.claim, self.sender, self.copy, self.trial)
+
+    def sent_only(self, context: Context) -> Fields:
+        return {
+            "image": helper_image(context, COPY_IMAGE),
+            "source": node_of_app(context, "source", self.namespace, self.claim),
+            "target": self.place,
+            "request": {"pass": "early", "throwaway": self.limit, "allow_empty": True},
+            "reminds": self._is_unheard(context),
+            "idle": 3600,  # seconds after which a sender lets go of the volume, if `migrate` was killed
+        }
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        return ()  # `EndTrialCopy` removes all helpers
+
+    def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
+        size = status["line"]["bytes"]
+        if size <= self.limit:
+            return ok(mebibytes(size))
+        text = f"Claim {self.label} was empty, because it holds {mebibytes(size)}, which is more than `--copy-up-to`"
+        return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
+
+    def _remedy(self, reason: str, change: Change, context: Context) -> str:
+        return ". With a smaller `--copy-up-to`, the volume starts empty" if reason == "no-room" else ""
+
+
+class EndTrialCopy(EndCopy):
+    """Deletes the helpers of a throwaway copy on both clusters."""
+
+    kind = "end-trial-copy"
+    name_format = "end-copy:{sender}/{label}"
+    trial: str = ""
+
+    @property
+    def _pass(self) -> Pass:
+        return Pass(self.namespace, self.claim, self.sender, self.copy, self.trial)
+
+
+class DiscardWithClaim(Step):
+    """Lets the volume of a throwaway copy end with its claim, also if its class retains volumes."""
+
+    kind = "discard-trial-volume"
+    name_format = "discard:{claim}"
+    undoes_nothing = True
+    trial: str
+    claim: str
+
+    def ref(self, context: Context) -> Ref:
+        """A provisioner names a new volume after the uid of its claim. So no other volume is changed, even if the claim was bound to one."""
+        return Ref("target", "PersistentVolume", "", f"pvc-{context.get(Ref('target', CLAIM, self.trial, self.claim)).uid or self.claim}")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None if observed.object is None else {"spec.persistentVolumeReclaimPolicy": "Delete"}
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any((change.ref.kind, change.ref.name) == (CLAIM, self.claim) for change in recorded_changes.values())

@@ -1,0 +1,154 @@
+"""`migrate try app`, while users write on K3s."""
+
+import json
+import shlex
+import subprocess
+from http.server import BaseHTTPRequestHandler
+
+import pytest
+
+from tests.e2e.case import CASES
+from tests.e2e.judge.users import ask
+from tests.e2e.site import cilium
+from tests.e2e.site.waiting import wait_for
+
+with_policies = pytest.mark.skipif(cilium.NETWORK == "kube-proxy", reason="nothing enforces NetworkPolicies")
+
+
+def leftovers(case):
+    """The namespaces and volumes of Talos, and the helpers on K3s."""
+    volumes = case.target.get("/api/v1/persistentvolumes")["items"]
+    helpers = case.source.kubectl("get", "pods,secrets,configmaps", "--all-namespaces", "--output=name").split()
+    namespaces = case.target.kubectl("get", "namespaces", "--output=name").split()
+    return {*namespaces, *(volume["metadata"]["name"] for volume in volumes), *(name for name in helpers if "/pm-copy" in name)}
+
+
+def deploy_changed(case, manifest, *replacements):
+    text = (CASES / manifest).read_text()
+    for old, new in replacements:
+        assert old in text
+        text = text.replace(old, new)
+    case.source.kubectl("apply", "--filename=-", stdin=text)
+
+
+@with_policies
+def test_app_with_a_database_passes_on_its_data_and_the_move_has_nothing_of_the_trial(case):
+    headless = ("spec: {selector: {app: db}", "spec: {clusterIP: None, selector: {app: db}")
+    deploy_changed(case, "wiki.yaml", ("@db/", "@db.wiki.svc.cluster.local/"), headless)
+    case.start_users()
+    case.init()
+    assert "only a prepared app can be tried" in case.migrate("try app wiki -y", status=3)
+    assert "migrate try app wiki" in case.migrate("advance app wiki -y")
+    assert "no terminal to ask on" in case.migrate("try app wiki --no-input", status=2)
+    saved = ask("POST", "http://wiki.home.arpa/").content["id"]
+
+    outcome = case.json("try app wiki --keep -y")
+
+    assert (outcome["exit"], outcome["trial"]["result"]) == (0, "passed")
+    (command,) = outcome["trial"]["portForward"]
+    with subprocess.Popen(shlex.split(command), env=case.environment, stdout=subprocess.PIPE) as forward:
+        try:
+            forward.stdout.readline()
+            assert saved in ask("GET", "http://127.0.0.1:8080/ids").content["ids"]
+            of_trial = ask("POST", "http://127.0.0.1:8080/").content["id"]
+        finally:
+            forward.terminate()
+    assert "passed, with a start in" in case.migrate("status")
+    assert "Its last trial passed, with a start in" in case.migrate("advance app wiki", answer=lambda _: "y")
+    assert "namespace/pm-try-wiki" not in leftovers(case)
+    assert case.served_by("http://wiki.home.arpa/") == "cellar"
+    assert of_trial not in ask("GET", "http://wiki.home.arpa/ids").content["ids"]
+    assert case.faults() == []
+
+
+@with_policies
+def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
+    """The app reads from its volume how it behaves on Talos."""
+    script = (
+        "grep -qs $NODE_NAME /data/crash && { echo no licence for this machine; exit 3; }; [ $NODE_NAME = attic ] || . /data/env; exec /app/web.py"
+    )
+    deploy_changed(case, "notes.yaml", ("        env:", f"        command: [bash, -c, {json.dumps(script)}]\n        env:"))
+    case.start_users()
+    case.init()
+    case.migrate("advance app notes -y")
+    before, folder = leftovers(case), case.source.volume_folder("notes", "notes")
+    case.use_printed_roles(also="migrate try")
+
+    (folder / "crash").write_text("cellar")
+    output = case.migrate("try app notes", status=3, answer=lambda _: "y")
+    assert "The trial of app/notes failed" in output
+    assert "container web ended with status 3" in output
+    assert "no licence for this machine" in output
+
+    assert "Claim notes/notes was empty, because it holds" in case.migrate("try app notes -y --copy-up-to 1Ki")
+
+    (folder / "crash").unlink()
+    refuses_proxies = """sed -i 's/setting("PASSWORD") in .* else (401/not self.headers["X-Forwarded-For"] else (400/' /app/web.py"""
+    (folder / "env").write_text(refuses_proxies)
+    output = case.migrate("try app notes -y", status=3)
+    assert "answers 400; K3s answers 200" in output
+    assert "list of trusted proxies" in output
+
+    assert case.json("status app notes")["apps"][0]["trial"] == {"result": "failed", "startSeconds": None}
+    wait_for("the end of the volumes", lambda: leftovers(case) == before)
+    assert case.faults() == []
+
+
+@pytest.fixture
+def outside_server(site):
+    """The paths that a server in the home network was asked for."""
+    paths = set()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self):
+            paths.add(self.path)
+
+    server = site.serve(8099, Handler)
+    yield paths
+    server.shutdown()
+    server.server_close()
+
+
+@with_policies
+def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, outside_server):
+    case.deploy("notes.yaml", "herald.yaml")
+    case.init()
+    case.migrate("advance app herald -y")
+    before = leftovers(case)
+
+    with case.start("try app herald -y --events jsonl", stderr=subprocess.PIPE) as process:
+        lines = [*process.stderr]
+
+    message = " ".join(" ".join(line for line in lines if not line.startswith("{")).split())
+    assert process.returncode == 3
+    assert "was inconclusive" in message
+    assert "192.168.1.1:8099" in message
+    assert "lacks Service notes/notes" in message
+    events = [json.loads(line) for line in lines if line.startswith("{")]
+    for step in dict.fromkeys(event["name"] for event in events if event["event"] == "step"):
+        case.kill_after("try app herald -y", step)
+        case.migrate("rollback app herald")
+        wait_for(f"the end of a trial that was killed after {step}", lambda: leftovers(case) == before)
+    case.kill_after("try app herald -y", "trial-pod")
+    case.kill_after("try app herald -y", "trial-pod")
+    assert "has no result" in case.migrate("status")
+    case.migrate("advance app herald -y")
+
+    assert "namespace/pm-try-herald" not in leftovers(case)
+    assert outside_server == {"/herald"}
+    callers = {id_.rpartition("-")[0] for id_ in ask("GET", "http://notes.home.arpa/ids").content["ids"] if "herald" in id_}
+    assert callers == {"herald"}
+    assert [file.name for file in case.target.volume_folder("herald", "herald").glob("ran-in-*")] == ["ran-in-herald"]
+    assert case.faults() == []
+
+
+@pytest.mark.skipif(cilium.NETWORK != "kube-proxy", reason="Cilium enforces NetworkPolicies")
+def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case, outside_server):
+    case.deploy("notes.yaml", "herald.yaml")
+    case.init()
+    case.migrate("advance app herald -y")
+
+    assert "does not enforce the NetworkPolicy" in case.migrate("try app herald -y", status=3)
+
+    assert outside_server == {"/herald"}
+    assert "namespace/pm-try-herald" not in leftovers(case)

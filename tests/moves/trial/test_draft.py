@@ -1,0 +1,158 @@
+"""What a trial takes from an app, and what it leaves out."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import AppInventory, Member, Task, Volume
+from portkey_migrate.core.sizes import GIB
+from portkey_migrate.data.copy.copies import FIRST, Pass
+from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.trial import recipe
+from portkey_migrate.moves.trial.draft import read_draft
+from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
+from tests.support.manifests import claim, manifest, service, workload
+from tests.support.two_clusters import TwoClusters
+
+TRIAL = "pm-try-wiki"
+DEFAULT = {"storageclass.kubernetes.io/is-default-class": "true"}
+DATA = Volume("wiki", "data", "wiki-data", "1Gi", "local-path", way="copy")
+
+
+def draft_of(*workloads, on_both=(), on_talos=(), volumes=()):
+    platform = [service("kube-system", "kube-dns", clusterIP="10.96.0.10"), manifest("StorageClass//local", annotations=DEFAULT, provisioner="a/b")]
+    clusters = TwoClusters([*workloads, *on_both], [*platform, *workloads, *on_both, *on_talos])
+    members = (Member(found["kind"], found["metadata"]["name"], 2, found["metadata"]["namespace"]) for found in workloads)
+    return read_draft(clusters.context(AppInventory((), tuple(members), (), (), "", "", volumes=volumes)), TRIAL, 5 * GIB)
+
+
+def with_container(pods=None, **container):
+    return workload("Deployment/wiki/wiki", pods={"containers": [{"name": "main", "image": "wiki:1", **container}], **(pods or {})})
+
+
+@pytest.mark.parametrize(
+    ("source", "is_empty_folder", "needs"),
+    [
+        ({"nfs": {"server": "nas", "path": "/films"}}, True, ("the share nas:/films",)),
+        ({"hostPath": {"path": "/srv/films"}}, True, ("/srv/films of its node",)),
+        ({"hostPath": {"path": "/dev/ttyUSB0"}}, False, ("/dev/ttyUSB0 of its node",)),
+        ({"hostPath": {"path": "/etc/localtime"}}, False, ()),
+        ({"persistentVolumeClaim": {"claimName": "of-others"}}, True, ("its volume real",)),
+        ({"csi": {"driver": "smb.csi.k8s.io"}}, True, ("its volume real",)),
+        ({"ephemeral": {"volumeClaimTemplate": {}}}, True, ()),
+    ],
+)
+def test_no_real_volume_is_mounted(source, is_empty_folder, needs):
+    mounts = [{"name": "real", "mountPath": "/real"}]
+    draft = draft_of(with_container({"volumes": [{"name": "real", **source}]}, volumeMounts=mounts))
+    spec = draft.pods[0].spec
+    assert (spec["volumes"], spec["containers"][0]["volumeMounts"]) == (([{"name": "real", "emptyDir": {}}], mounts) if is_empty_folder else ([], []))
+    assert draft.needs == needs
+
+
+def test_pod_has_no_account_priority_device_or_port_of_its_node_but_pulls_with_the_login_of_its_account():
+    resources = {"limits": {"gpu.intel.com/i915": "1", "memory": "1Gi"}}
+    app = with_container(
+        {"serviceAccountName": "admin", "priorityClassName": "high"}, resources=resources, ports=[{"containerPort": 53, "hostPort": 53}]
+    )
+    draft = draft_of(app, on_both=[manifest("ServiceAccount/wiki/admin", imagePullSecrets=[{"name": "login"}]), manifest("Secret/wiki/login")])
+    assert not [word for word in ("admin", "high", "i915", "hostPort") if word in json.dumps(draft.pods[0].spec)]
+    assert draft.pods[0].spec["containers"][0]["resources"] == {"limits": {"memory": "1Gi"}}
+    assert ([key.name for key in draft.settings], draft.needs) == (["login"], ("the device gpu.intel.com/i915",))
+
+
+def test_token_of_an_account_is_not_copied():
+    token = manifest("Secret/wiki/token", type="kubernetes.io/service-account-token")
+    draft = draft_of(workload("Deployment/wiki/wiki", secrets=["token"]), on_both=[token])
+    assert (draft.settings, draft.needs) == ([], ("the token token",))
+
+
+def test_cron_job_gets_no_pod_and_service_no_address_of_the_network():
+    public = service("wiki", "wiki", type="LoadBalancer", externalIPs=["192.0.2.9"], clusterIP="10.43.0.7", ports=[{"port": 80, "nodePort": 30080}])
+    draft = draft_of(with_container(), workload("CronJob/wiki/mail"), on_both=[public])
+    assert [pod.name for pod in draft.pods] == ["wiki"]
+    assert [*draft.services.values()] == [{"selector": {"app": "wiki"}, "ports": [{"port": 80}]}]
+
+
+def test_each_pod_of_a_stateful_set_has_its_own_copy():
+    database = workload("StatefulSet/wiki/db", spec={"serviceName": "db", "volumeClaimTemplates": [{"metadata": {"name": "data"}}]})
+    draft = draft_of(database, volumes=tuple(replace(DATA, claim=f"data-db-{ordinal}") for ordinal in range(2)))
+    originals = {copy.claim: copy.volume.claim for copy in draft.copies}
+    mounted = {pod.spec["hostname"]: originals[pod.spec["volumes"][0]["persistentVolumeClaim"]["claimName"]] for pod in draft.pods}
+    assert mounted == {"db-0": "data-db-0", "db-1": "data-db-1"}
+
+
+def test_claim_for_one_pod_starts_empty():
+    taken = manifest("PersistentVolumeClaim/wiki/data", {"accessModes": ["ReadWriteOncePod"]})
+    draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[taken], volumes=(DATA,))
+    assert (draft.copies, draft.empty) == ([], ("Claim data was empty, because only one Pod can mount it",))
+
+
+@pytest.mark.parametrize(
+    ("setting", "needs"),
+    [
+        ("http://wiki.wiki.svc:80/", ()),
+        ("http://localhost:9000", ()),
+        ("http://login.auth/", ("Service auth/login",)),
+        ("postgres://anna:p@ss/word@192.0.2.5/wiki", ("192.0.2.5, which its settings name",)),
+        ("https://wiki.example.org/feed", ("wiki.example.org, which its settings name",)),
+    ],
+)
+def test_what_its_settings_name_outside_is_a_need(setting, needs):
+    assert draft_of(workload("Deployment/wiki/wiki", env=[setting]), on_both=[service("wiki", "wiki"), service("auth", "login")]).needs == needs
+
+
+@pytest.mark.parametrize(
+    ("workloads", "reason"),
+    [
+        ([with_container({"hostNetwork": True})], "has `hostNetwork`"),
+        ([with_container(securityContext={"privileged": True})], "is privileged"),
+        ([with_container(securityContext={"capabilities": {"add": ["NET_ADMIN"]}})], "capability"),
+        ([workload("CronJob/wiki/mail")], "neither CronJobs nor operators"),
+        ([workload("Deployment/wiki/web"), workload("Deployment/other/web")], "only one namespace"),
+    ],
+)
+def test_app_is_refused_with_the_reason(workloads, reason):
+    with pytest.raises(Blocked, match=reason):
+        draft_of(*workloads)
+
+
+@pytest.mark.parametrize(
+    "on_talos",
+    [
+        manifest("PersistentVolume//spare", {"storageClassName": "local"}),
+        manifest("StorageClass//local", annotations=DEFAULT, provisioner="kubernetes.io/no-provisioner"),
+        manifest("StorageClass//local", annotations=DEFAULT, provisioner="nfs.csi.k8s.io", parameters={"subDir": "films"}),
+    ],
+)
+def test_copy_gets_no_class_that_could_give_it_a_real_volume(on_talos):
+    with pytest.raises(Blocked, match="no StorageClass"):
+        draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_talos=[on_talos], volumes=(DATA,))
+
+
+def test_policy_of_the_cluster_may_allow_only_dns():
+    def allowing(port):
+        return [manifest(f"{POLICIES_OF_A_CLUSTER[0]}//all", {"endpointSelector": {}, "egress": [{"toPorts": [{"ports": [{"port": port}]}]}]})]
+
+    assert draft_of(with_container(), on_talos=allowing("53")).pods
+    with pytest.raises(Blocked, match="CiliumClusterwideNetworkPolicy all allows connections out"):
+        draft_of(with_container(), on_talos=allowing("443"))
+
+
+def test_app_runs_only_while_the_policy_exists_and_each_step_can_be_stored():
+    draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[service("wiki", "wiki"), *claim("wiki", "data")], volumes=(DATA,))
+    back = recipe.TRIAL_TASK.back(Task("migrate-try-wiki", "trial", ""), recipe.inventory_for_removal(draft))["todo"]
+    items = [*recipe.forward(draft), *back]
+    order = ["trial-policy:pm-cut-off", "trial-pod:wiki", "trial-removal:wiki", f"undo-namespace:{TRIAL}"]
+    assert [item.name for item in items if item.name in order] == order
+    assert [stored_items.from_data(json.loads(json.dumps(stored_items.to_data(item)))) for item in items] == items
+
+
+def test_throwaway_copy_shares_no_helper_and_no_claim_with_the_real_one():
+    real, throwaway = Pass("wiki", "data", "source", FIRST), Pass("wiki", "data", "source", FIRST, TRIAL)
+    assert Pass.of(throwaway.ref) == throwaway
+    assert {*real.helpers()}.isdisjoint(throwaway.helpers())
+    assert throwaway.pod("target").namespace == TRIAL
+    assert throwaway.claim_on("source") == "data" != throwaway.claim_on("target")

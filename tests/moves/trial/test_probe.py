@@ -1,0 +1,37 @@
+"""The program in the Pods of a trial, with sockets of this computer."""
+
+import socket
+import sys
+from contextlib import ExitStack
+
+import pytest
+
+from portkey_migrate.moves.trial import probe
+
+pytestmark = pytest.mark.world("network")
+
+
+def address_of(server):
+    return f"127.0.0.1:{server.getsockname()[1]}"
+
+
+def test_pod_is_cut_off_only_if_it_reaches_dns_and_nothing_else():
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        reached, closed = address_of(server), address_of(unused)
+        assert probe.is_cut_off([closed], dns=reached)
+        assert not probe.is_cut_off([closed, reached], dns=reached)
+        assert not probe.is_cut_off([closed], dns=closed)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+def test_call_that_nobody_answers_is_seen():
+    """Linux drops connections to a server whose queue is full, as a policy does."""
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as server, ExitStack() as clients:
+        clients.enter_context(socket.create_connection(server.getsockname()))
+        assert address_of(server) not in probe.unanswered_calls()
+        for _ in range(3):
+            client = clients.enter_context(socket.socket())
+            client.settimeout(0)
+            client.connect_ex(server.getsockname())
+        assert address_of(server) in probe.unanswered_calls()

@@ -1,0 +1,45 @@
+"""Each row of the table in `moves/trial/verdict.py`, and when a trial ends."""
+
+import pytest
+
+from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
+
+PATIENCE = 300
+HANGS = ["Pod wiki is not ready: init container wait has not ended"]
+
+
+def answering(status, of_route=200, of_pod=200):
+    return [("https://wiki.example/", Expected({"path": "/"}, of_route, of_pod), Answer(status))]
+
+
+@pytest.mark.parametrize(
+    ("seen", "outcome"),
+    [
+        (Sighting(15, 10, answers=answering(200)), "passed"),
+        (Sighting(15, 10, answers=answering(200), empty=["Claim data was empty"]), "passed"),
+        (Sighting(15, 10, answers=answering(200, of_route=302)), "passed"),
+        (Sighting(15, 10, answers=answering(200), calls=["192.0.2.5:25"]), "inconclusive"),
+        (Sighting(15, 10, answers=answering(200), needs=["Service auth/login"]), "inconclusive"),
+        (Sighting(15, 10, answers=answering(404, of_pod=404)), "inconclusive"),
+        (Sighting(15, 10, answers=answering(200, of_route=401, of_pod=401)), "inconclusive"),
+        (Sighting(15, 10, answers=answering(503, of_route=503, of_pod=0)), "inconclusive"),
+        (Sighting(15, 10, answers=answering(400)), "failed"),
+        (Sighting(15, 10, answers=answering(400, of_route=302)), "failed"),
+        (Sighting(15, 10, answers=answering(302), empty=["Claim data was empty"]), "inconclusive"),
+        (Sighting(300, 290, answers=answering(0)), "failed"),
+        (Sighting(300, 290, unready=HANGS), "failed"),
+        (Sighting(40, 1, unready=HANGS, is_hopeless=True), "failed"),
+        (Sighting(70, 60, unready=HANGS, calls=["192.0.2.5:5432"]), "inconclusive"),
+        (Sighting(310, 2, answers=answering(200)), "failed"),
+    ],
+)
+def test_outcome(seen, outcome):
+    result = verdict(seen, PATIENCE)
+    assert result.outcome == outcome
+    assert all(fact in " ".join(result.findings) for fact in (*seen.unready, *seen.calls, *seen.needs, *seen.empty))
+
+
+@pytest.mark.parametrize("seen", [Sighting(5, 2, answers=answering(200)), Sighting(200, 190, answers=answering(503)), Sighting(200, 190, HANGS)])
+def test_app_that_may_still_start_or_crash_has_no_verdict(seen):
+    assert verdict(seen, PATIENCE) is None

@@ -141,5 +141,13 @@ class _Proposer:
             *(why for image in images for part, why in SINGLE.items() if part in image),
             *(f"its Job {job.name} would run on both clusters" for job in jobs),
             *(["it runs at fixed times"] if all(workload.kind == "CronJob" for workload in app.workloads) else []),
+            *(f"Kubernetes never runs its {key.kind} {key.name} twice" for key in app.workloads if _runs_alone(key, self._assignment)),
         ]
         return next(iter(reasons), "")
+
+
+def _runs_alone(workload: ObjectKey, assignment: Assignment) -> bool:
+    """Whether a workload has one Pod, which an update ends before it starts the next one (facts/kubernetes#rollout-strategies)."""
+    spec = value_at(assignment.objects.get(workload), "spec") or {}
+    ends_first = value_at(spec, "strategy.type") == "Recreate" or value_at(spec, "strategy.rollingUpdate.maxSurge") in (0, "0%")
+    return spec.get("replicas", 1) == 1 and (workload.kind == "StatefulSet" or ends_first)

@@ -58,7 +58,7 @@ def test_relay_reaches_only_the_pods_for_which_it_stands_and_waits_as_the_plan_s
 
     case.deploy("board.yaml")
     case.stop_users()  # the judge would take the name of a new Pod for a changed answer
-    case.init()
+    case.init(board={"method": "stateless"})
     case.edit("migration.yaml", {"connection-wait": "4s"})
     case.migrate("advance app board --to prepared -y")
     (web,) = pods_behind("", case.source)

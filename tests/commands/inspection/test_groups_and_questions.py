@@ -105,3 +105,17 @@ def test_new_app_does_not_count_as_planned_because_of_its_agent(tmp_path):
     write(home_with(*website("wiki", "wiki")), tmp_path)
     later = home_with(*website("wiki", "wiki"), *website("health", "health"), workload("DaemonSet/health/health-agent", pods=mounting("/proc")))
     assert _planned_apps(later, tmp_path) == ({"wiki"}, set())
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "method"),
+    [
+        ("Deployment", {"strategy": {"type": "Recreate"}}, "singleton"),
+        ("Deployment", {"strategy": {"rollingUpdate": {"maxSurge": 0}}}, "singleton"),
+        ("StatefulSet", {}, "singleton"),
+        ("Deployment", {"strategy": {"type": "Recreate"}, "replicas": 2}, "stateless"),
+        ("Deployment", {}, "stateless"),
+    ],
+)
+def test_workload_that_kubernetes_never_runs_twice_never_runs_on_both_clusters(kind, spec, method):
+    assert home_with(workload(f"{kind}/bot/bot", spec=spec)).proposals["bot"].method == method

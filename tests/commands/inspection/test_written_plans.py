@@ -72,7 +72,8 @@ def test_plan_of_portkey_moves_its_apps_as_the_shipped_plan_does(home_of: HomeOf
     found, shipped = load(folder).apps, load_plan(repo).apps
     assert found.keys() & shipped.keys() >= {"vaultwarden", "immich", "case10", "jellyfin", "external-dns", "monitoring-system"}
     both = found.keys() & shipped.keys()
-    assert {name: found[name].method for name in both} == {name: shipped[name].method for name in both}
+    careful = {"loki": "singleton"}  # Kubernetes never runs it twice, and only its owners know that two do no harm
+    assert {name: found[name].method for name in both} == {name: shipped[name].method for name in both} | careful
     hosts = {"immich": "immich.x", "vaultwarden": "vaultwarden.x"}
     assert {name: found[name].path_of(host) for name, host in hosts.items()} == {name: shipped[name].path_of(host) for name, host in hosts.items()}
     assert found["mosquitto"].path_of("mqtt.themainfreak.com") == ""

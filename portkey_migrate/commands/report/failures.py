@@ -6,6 +6,7 @@ move, which are part of the error, and claim only what a recorded check has conf
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple
@@ -87,6 +88,8 @@ def rolled_back(subject: str, rows: Sequence[Any], rollback: Any, now: datetime,
 # ---- the screen and the document ----
 
 MOST_FAULTS = 10
+#: The lines of a fix that need a Pod of the app.
+_ABOUT_A_POD = re.compile(r"^kubectl .* logs \S+ --all-containers --tail=.*|^look at the Pods of the app.*", re.MULTILINE)
 
 
 def screen(error: MigrateError, terminal: Terminal, *, tz: tzinfo | None = None) -> str:
@@ -155,6 +158,8 @@ def _fixes(error: MigrateError) -> list[str]:
     failed = error.data.get("failed")  # the error that caused a rollback or stopped a move
     result = error.data.get("result") or (failed.data.get("result") if isinstance(failed, MigrateError) else None)
     fix = str(getattr(result, "fix", "") or "")
+    if error.code == _ROLLED_BACK:  # the rollback has deleted the Pods on Talos, and only their events stay
+        fix = _ABOUT_A_POD.sub("", fix).replace(" describe pod/", " events --for pod/")
     return [line for line in fix.split("\n") if line.strip()]
 
 
@@ -203,7 +208,7 @@ def _logs(error: MigrateError) -> list[Block]:
     for title, lines, command in _detail(error, "log_excerpts") or ():
         out += _labelled("log", title)
         out += [Line(line, indent=14, prefix=" " * 12) for line in lines]
-        out += [Command(command, label=" " * 11)] if command else []
+        out += [Command(command, label=" " * 11)] if command and error.code != _ROLLED_BACK else []
     return out
 
 

@@ -258,7 +258,7 @@ def test_rehearsal_of_the_own_home_says_what_it_simplifies() -> None:
 def test_error_after_a_rollback_shows_how_to_fix_its_cause() -> None:
     """For example the command that shows why a Pod is not ready."""
     cause = NotVerified("scale-up: 0 of 1 Pods ready", result=CheckResult("block", {}, "", "kubectl describe pod/web-1"))
-    assert failures.document(RolledBack("app/x was rolled back", failed=cause))["fix"] == ["kubectl describe pod/web-1"]
+    assert failures.document(RolledBack("app/x was rolled back", failed=cause))["fix"] == ["kubectl events --for pod/web-1"]
 
 
 def test_downtime_of_several_moves_is_not_compared_with_the_limit_of_one() -> None:

@@ -20,7 +20,7 @@ from portkey_migrate.commands.report.status import app_facts, next_commands, ser
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.core.errors import Blocked, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.core.model import Change, Ref
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.guard_file import GuardRecord
@@ -125,11 +125,19 @@ def test_logs_are_only_part_of_an_error_on_a_terminal() -> None:
     log     container web
             no such \\x1b[2Jtable
     log     container db: not shown
-            kubectl logs x
 """
     for error in (cause, RolledBack("app/x was rolled back", failed=cause)):
-        assert shown in formats.render(Failure(error, with_logs=True), "table", Terminal(80))
+        screen = formats.render(Failure(error, with_logs=True), "table", Terminal(80))
+        assert shown in screen
+        assert ("kubectl logs x" in screen) == (error is cause)  # a rollback has deleted that Pod
         assert "such" not in failures.screen(error, Terminal(80)) + json.dumps(failures.document(error))
+
+
+def test_no_command_needs_a_pod_that_the_rollback_has_deleted() -> None:
+    commands = ["kubectl -n a describe pod/web-1", "kubectl -n a logs pod/web-1 --all-containers --tail=20"]
+    cause = NotVerified("scale-up", result=block("0 of 1 Pods ready", commands))
+    assert failures.document(cause)["fix"] == commands
+    assert failures.document(RolledBack("app/x was rolled back", failed=cause))["fix"] == ["kubectl -n a events --for pod/web-1"]
 
 
 def test_progress_shows_the_downtime_and_the_reasons_of_waits() -> None:

@@ -7,22 +7,25 @@ workload that Argo CD creates has the digest that ran on K3s until Argo CD takes
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.nodes.waiting import before_the_drain
 from portkey_migrate.apps.platform.shared_deployers import resource_name
 from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
-from portkey_migrate.core.checks import WITH_DATA, check
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
-from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import shell_word
 
 # ---- which images run ----
+
+#: The imageID of an imported image has no repository, or one that containerd has made up.
+_IMPORTED = re.compile(r"[^@]*$|(.*/)?import-\d{4}-\d\d-\d\d@")
 
 
 def digest(reference: str) -> str:
@@ -53,20 +56,19 @@ def digests_of(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 
 
 def _digests(pod: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    return ((name, digest(image)) for name, image in image_ids(pod).items() if not _IMPORTED.match(image))
+
+
+def image_ids(pod: Mapping[str, Any]) -> dict[str, str]:
+    """Container → the image from which the kubelet has created it."""
     statuses = (status for part in ("initContainerStatuses", "containerStatuses") for status in value_at(pod, f"status.{part}") or [])
-    return ((str(status["name"]), found) for status in statuses if (found := digest(str(status.get("imageID", "")))))
+    return {status["name"]: status["imageID"] for status in statuses if status.get("imageID")}
 
 
-def images_of_app(context: Context, side: str, namespace: str) -> dict[str, Any]:
-    """The `images` of the app's workloads in a namespace, and as `login` the fields with which a Pod may pull them. Empty if there is none."""
-    members = [member for member in (context.inventory.members if context.inventory is not None else ()) if member.namespace == namespace]
-    specs = [pod_spec(member.kind, context.get(member.ref(side)).object) for member in members if member.replicas]
-    containers = (container for spec in specs for container in containers_of(spec) if container.get("imagePullPolicy") != "Never")
-    images = [*dict.fromkeys(container["image"] for container in containers)]
-    secrets = [{"name": name} for name in dict.fromkeys(secret["name"] for spec in specs for secret in spec.get("imagePullSecrets") or ())]
-    account = next(filter(None, (spec.get("serviceAccountName") for spec in specs)), "")  # it can have logins too
-    login = {"imagePullSecrets": secrets} if secrets else {"serviceAccountName": account} if account else {}
-    return {"images": images, "login": login} if images else {}
+def imported_images(context: Context, workload: Ref) -> dict[str, str]:
+    """Container → the checksum of its image, if that comes from no registry."""
+    pods = context.pods(workload, ended=True)
+    return {name: digest(image) or image for pod in pods for name, image in image_ids(pod).items() if _IMPORTED.match(image)}
 
 
 def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
@@ -171,8 +173,6 @@ def _images(pods: Mapping[str, Any]) -> set[str]:
 
 # ---- checks ----
 
-_MEGABYTE = 1_000_000
-
 
 def containers(context: Context, side: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """The containers of the members on one cluster, each with its name as MEMBER/CONTAINER."""
@@ -193,17 +193,21 @@ def _running(context: Context) -> dict[str, str]:
 
 @check(scenario="image-differs", when="moving", sources="facts/kubernetes#image-pulls")
 def images_are_equal(context: Context) -> CheckResult:
-    """The target starts the same image digests that run on the source. For a workload that has no Pod there, both have the same reference."""
+    """The target starts the same image digests that run on the source. An imported image, or one that no Pod runs, has the same reference."""
     running, different, fixes, same = _running(context), [], [], []
     inventory = inventory_of(context)
     idle = {member.label for member in inventory.members if not member.replicas}
-    on_source = dict(containers(context, "source")) if idle else {}
+    imported = {f"{member.label}/{name}" for member in inventory.members for name in imported_images(context, member.ref("source"))}
+    on_source = dict(containers(context, "source")) if idle or imported else {}
     for name, container in containers(context, "target"):
         reference, runs = str(container.get("image", "")), running.get(name, "")
         wanted = f"{shell_word(reference.partition('@')[0])}@{runs}"
-        if not runs and name.rpartition("/")[0] in idle and reference == str(on_source.get(name, {}).get("image")):
+        if not runs and (name in imported or name.rpartition("/")[0] in idle) and reference == str(on_source.get(name, {}).get("image")):
             same.append(digest(reference) or reference)
             continue
+        if not runs and name in imported:
+            what = f"{name}: the image on K3s comes from no registry, so it cannot be compared with {reference}"
+            return unknown(what, "give the workload the same image on both clusters", value=reference, cluster="both")
         if not runs:
             return unknown(f"{name}: no ready Pod on the source shows which image runs", value=reference, cluster="both")
         if digest(reference) == runs:
@@ -219,36 +223,3 @@ def images_are_equal(context: Context) -> CheckResult:
     if different:
         return block("; ".join(different), "; ".join(fixes), **values)
     return ok(f"{len(same)} of {len(same)} images are the same as on the source", **values)
-
-
-@check(
-    data=WITH_DATA, blocks=False, scenario="image-not-pulled", when="between", reads=("target",),
-    sources="facts/kubernetes#image-pulls",
-)  # fmt: skip
-def image_is_on_the_target(context: Context) -> CheckResult:
-    """A node of the target already has the app's images. Otherwise the first start pulls them during the outage."""
-    if inventory_of(context).copied and inventory_of(context).strategy == ROLLING:  # a Node lists its images late, and at most 50
-        return skip("the copy of its volumes pulls the images, and warns of one that is missing")
-    nodes = [node for node in context.list("target", "Node") if not node["spec"].get("unschedulable")]
-    wanted = {digest(str(container.get("image", ""))): str(container.get("image", "")) for _, container in containers(context, "target")}
-    wanted.pop("", None)
-    missing: dict[str, int] = {}
-    for digest_, reference in wanted.items():
-        if not any(digest_ in _pulled_images(node) for node in nodes):
-            sizes = [size for node in context.list("source", "Node") if (size := _pulled_images(node).get(digest_))]
-            missing[reference] = max(sizes, default=0)
-    values = {"value": len(wanted) - len(missing), "threshold": len(wanted), "cluster": "target"}
-    if missing:
-        size = sum(missing.values())
-        amount = f"{size / _MEGABYTE:.0f} MB" if size else "an unknown amount"
-        return warn(
-            f"no node of the target has {', '.join(missing)}; the first start pulls {amount} during the outage",
-            "before the move, run a Pod with the same image and the command `sleep` on each node", **values,
-        )  # fmt: skip
-    return ok(f"{len(wanted)} of {len(wanted)} images are on a node of the target", **values)
-
-
-def _pulled_images(node: Mapping[str, Any]) -> dict[str, int]:
-    """Digest → size in bytes, of the images that a node has pulled."""
-    images = value_at(node, "status.images") or []
-    return {digest(str(name)): int(image.get("sizeBytes") or 0) for image in images for name in image.get("names") or [] if digest(str(name))}

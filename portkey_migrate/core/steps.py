@@ -61,6 +61,7 @@ class Step(_Dataclass):
     )
     stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
     creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
+    is_deleted_soon: ClassVar[bool] = False  # a later step deletes its object, so it waits until no late request can create that again
     overrides_others: ClassVar[bool] = False  # controllers set its fields too, so it and its undo replace whatever value they find
     undoes_any_value: ClassVar[bool] = False  # its undo also replaces a value that somebody else has set since
     waits_for_pods: ClassVar[bool] = False  # Pods of the app may have to start or to end, which can take longer than `timeout`

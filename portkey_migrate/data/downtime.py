@@ -10,11 +10,13 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.scaling import Scale
+from portkey_migrate.apps.workloads.slow_ends import certain_delays, grace_period
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import as_in_a_plan, duration
@@ -141,12 +143,32 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
 def start_fits_the_limit(context: Context) -> CheckResult:
     """The start of the app on K3s fits into the limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
     pods = pods_of(context, "source")
-    start, grace = seconds_to_start(pods), max((value_at(pod, "spec.terminationGracePeriodSeconds") or 0 for pod in pods), default=0)
+    start, grace = seconds_to_start(pods), max(map(grace_period, pods), default=0)
     result = _against_limit(context, start or 0.0, _started("the app", start))
     if context.rollback_seconds and not result.passes:  # a method without downtime keeps no time for a rollback
         return result
     has_probes = all(container.keys() & {"readinessProbe", "startupProbe"} for pod in pods for container in pod["spec"]["containers"])
     return ok(_started("the app", start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
+
+
+@check(reads=("source",), real_case="test_ordinary_apps.py::test_pod_that_ends_slowly", sources="facts/kubernetes#pods-that-end-slowly")
+def stop_fits_the_limit(context: Context) -> CheckResult:
+    """No Pod of the app is known to end too slowly for the limit. A grace period that would allow it is a warning."""
+    if context.app is None or not context.app.outage or not context.rollback_seconds:
+        return skip("the app has no downtime with a limit", cluster="source")
+    # The Pods of one workload end together, and the workloads one after the other.
+    pods = [pod for member in inventory_of(context).members if member.kind in OWNERS for pod in context.pods(member.ref("source"))[:1]]
+    allowed, start = seconds_until_rollback(context.app.outage, context.rollback_seconds), seconds_to_start(pods) or 0.0
+    if start + sum(map(grace_period, pods)) <= allowed:
+        return ok("the grace periods of its Pods fit into the limit", cluster="source")
+    delays = [max(of_pod) for pod in pods if (of_pod := list(certain_delays(context, pod)))]
+    result = _against_limit(context, start + sum(seconds for seconds, _ in delays), "; ".join(why for _, why in delays))
+    if delays and not result.passes:
+        return result
+    if (longest := max(map(grace_period, pods))) > allowed:
+        what = f"a Pod has a grace period of {duration(longest)}. If it needs more than {duration(allowed)} to end, the move is rolled back"
+        return warn(what, "if it ends slowly, raise `outage` in phases/apps.yaml", cluster="source")
+    return ok("no Pod is known to end too slowly", cluster="source")
 
 
 def seconds_for_pods(context: Context, *, are_ready: bool = False) -> float:

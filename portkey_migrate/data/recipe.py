@@ -10,8 +10,8 @@ from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.hardware import LINK_TO_TOP
-from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
-from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, EndPull, KeepSender, MakeEmptyClaim, MakeMissingClaim
+from portkey_migrate.data.copy.copies import AGAIN, LAST, TIMED
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, KeepSender, MakeEmptyClaim, MakeMissingClaim
 from portkey_migrate.data.disks.steps import LinkTopFolder, MountOnK3s, MountOnTalos, UnmountOnK3s, UnmountOnTalos
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
@@ -122,7 +122,7 @@ def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
 
     `again` can have days to catch up with. So a short pass follows, which leaves little to the last one and shows how long that takes.
     """
-    steps = [(CopyVolume, name), *([(EndPull, name)] if name == FIRST else []), *([(CopyVolume, TIMED)] if name == AGAIN else [])]
+    steps = [(CopyVolume, name), *([(CopyVolume, TIMED)] if name == AGAIN else [])]
     return [step(volume.namespace, volume.claim, sender, copy, volume.qualified) for step, copy in steps for volume in inventory.copied]
 
 

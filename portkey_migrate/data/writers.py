@@ -15,6 +15,7 @@ from portkey_migrate.apps.nodes.waiting import before_the_drain
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.volsync import mover_of
 from portkey_migrate.apps.workloads.running_app import pods_of
+from portkey_migrate.apps.workloads.slow_ends import with_known_end
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
@@ -140,9 +141,8 @@ def source_pods_have_ended(context: Context) -> CheckResult:
     record_nodes(context, "source", pods)
     if ending:
         watch = Ref("source", "Pod", _namespace(pods), "")
-        return not_yet(
-            f"{', '.join(ending)} has not ended yet", watch=watch, waits_for="Pods to end", value=len(ending), threshold=0, cluster="source"
-        )
+        result = not_yet(f"{', '.join(ending)} has not ended yet", watch, "Pods to end", value=len(ending), threshold=0, cluster="source")
+        return with_known_end(result, pods, context, waits=True)
     if pods:
         return ok(f"{count(len(pods), 'Pod runs', 'Pods run')} on the source, none is Terminating", value=0, threshold=0, cluster="source")
     if not any(name.startswith(("scale-to-0:source/", "suspend:source/")) for name in context.changes):

@@ -18,7 +18,7 @@ from portkey_migrate.apps.objects import carrying, changes, copying, namespace, 
 from portkey_migrate.apps.platform import carried, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.storage import volsync
-from portkey_migrate.apps.workloads import admission, cron_jobs, running_app, scaling, start_obstacles
+from portkey_migrate.apps.workloads import admission, cron_jobs, placeholders, running_app, scaling, start_obstacles
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import aliases
@@ -54,6 +54,7 @@ from portkey_migrate.traffic.addresses import checks as addresses_checks
 from portkey_migrate.traffic.addresses import ingress_address
 from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.answers import checks as answers_checks
+from portkey_migrate.traffic.answers import trusted_proxies
 from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik
 from portkey_migrate.traffic.earlier_releases import checks as earlier_releases_checks
 from portkey_migrate.traffic.refresh import steps as refresh_steps
@@ -68,11 +69,11 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles,
+    start_obstacles, placeholders,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
-    selections, ingress_switch, open_connections,
+    selections, ingress_switch, open_connections, trusted_proxies,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     definitions, retention, storage_test, writers, disks_steps,

@@ -21,7 +21,7 @@ Fault = Callable[[Clusters], Any]
 #: The checks for apps with data. Each needs a line in `FAULTS`.
 IDS = (
     "backup-is-fresh", "backup-is-real", "backup-keeps-three", "claim-is-bound", "claim-name-is-free", "csi-secrets-are-there",
-    "image-is-on-the-target", "image-names-are-plain", "images-are-equal", "node-is-responsive", "nothing-else-mounts-the-volume",
+    "image-names-are-plain", "images-are-equal", "node-is-responsive", "nothing-else-mounts-the-volume",
     "restic-has-one-writer", "route-is-closed", "same-ceph", "secret-generator-is-quiet", "single-writer", "source-has-single-writer",
     "source-is-quiet", "source-pods-have-ended", "storage-drivers-are-on-target", "target-backup-is-real", "target-claim-leaves-its-volume",
     "target-is-quiet", "target-node-is-responsive", "target-repository-is-its-own", "volsync-is-idle", "volume-has-no-writer", "volume-is-in-use",
@@ -136,7 +136,6 @@ FAULTS: list[tuple[str, Fault]] = [
     ("volume-has-no-writer", _watchers("192.168.0.11:0/4711")),
     ("image-names-are-plain", _volume_with(image="x;id>/tmp/OWNED;#")),
     ("image-names-are-plain", _volume_with(pool="--id=admin")),
-    ("image-is-on-the-target", lambda c: c.target.get("Node", "metal2", "")["status"].update(images=[])),
     ("images-are-equal", _image("ghcr.io/dani-garcia/vaultwarden:1.34.3")),
     ("images-are-equal", _image("ghcr.io/dani-garcia/vaultwarden:1.35.0@sha256:" + "0" * 64)),
     ("images-are-equal", _remove("target", "Deployment")),
@@ -207,13 +206,9 @@ def test_check_passes_on_healthy_clusters(clusters: Clusters, id_: str) -> None:
 
 @pytest.mark.parametrize(("id_", "fault"), FAULTS, ids=[f"{id_}-{n}" for n, (id_, _) in enumerate(FAULTS)])
 def test_check_fails_on_its_fault(clusters: Clusters, id_: str, fault: Fault) -> None:
-    """Only a missing image lets the move go on, with a warning."""
     fault(prepare_clusters(clusters, id_))
     result = check_by_id(id_).run(clusters.context())
-    if id_ == "image-is-on-the-target":
-        assert result.verdict == "warn"
-    else:
-        assert (result.passes, check_by_id(id_).blocks) == (False, True)
+    assert (result.passes, check_by_id(id_).blocks) == (False, True)
     assert result.message
     assert not result.message.endswith(".")
 
@@ -236,14 +231,6 @@ def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Cl
     assert result.fix == f"commit: image: ghcr.io/dani-garcia/vaultwarden:1.34.3@{digest}"
     clusters.inventory = replace(clusters.inventory, applications=())
     assert " on Talos: image: " in check_by_id("images-are-equal").run(clusters.context()).fix
-
-
-def test_image_that_is_not_on_the_target_is_a_warning_with_its_size(clusters: Clusters) -> None:
-    """The download makes the outage longer."""
-    clusters.target.get("Node", "metal2", "")["status"]["images"] = []
-    result = check_by_id("image-is-on-the-target").run(clusters.context())
-    assert result.verdict == "warn"
-    assert "pulls 96 MB during the outage" in result.message
 
 
 def test_missing_backup_is_a_warning(clusters: Clusters) -> None:

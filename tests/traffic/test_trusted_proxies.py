@@ -1,10 +1,12 @@
 """An app that trusts only the proxies of K3s."""
 
+import os
+import subprocess
 from ipaddress import IPv4Network
 
 import pytest
 
-from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal
+from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, lists_without_talos
 
 K3S, TALOS = [IPv4Network("10.42.0.0/24")], [IPv4Network("10.244.1.0/24")]
 
@@ -17,3 +19,22 @@ def test_new_refusal_names_both_pod_networks(before, now):
 @pytest.mark.parametrize(("before", "now", "of_talos"), [(200, 500, TALOS), (401, 403, TALOS), (200, 400, K3S), (200, 400, [])])
 def test_other_differences_are_not_blamed_on_proxies(before, now, of_talos):
     assert explain_refusal(before, now, K3S, of_talos) == ""
+
+
+@pytest.mark.world("subprocess")
+def test_search_finds_only_lists_of_proxies_that_lack_talos_and_prints_no_secret(tmp_path, repo):
+    settings = "http:\n  trusted_proxies:\n    - 10.42.0.0/16\n  password: hunter2\n"
+    files = {
+        "my configuration.yaml": settings,
+        "configuration.yaml.bak": settings,
+        "both.yaml": f"{settings}    - 10.244.0.0/16\n",
+        "wide.ini": "TRUSTED_PROXIES = 10.0.0.0/8",
+        "notes.txt": "The Pods are in 10.42.0.0/16",
+    }
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    environment = {"PATH": os.environ["PATH"], "TRUSTED_PROXIES": "hunter2,10.42.0.0/16", "NO_PROXY": "10.42.0.0/16"}
+    command = ["sh", repo / "portkey_migrate/traffic/answers/find_proxies.sh", tmp_path]
+    output = subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout
+    assert "hunter2" not in output
+    assert list(lists_without_talos(output, K3S, TALOS)) == ["variable TRUSTED_PROXIES", f"{tmp_path}/my configuration.yaml"]

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from posixpath import normpath
 from typing import Any
 
+from portkey_migrate.apps.nodes.devices import has_portable_device
 from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import labels_on_talos, named_nodes, with_node_names
 from portkey_migrate.apps.nodes.placement import is_selected
@@ -16,7 +17,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready, is_read
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW
 from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
-from portkey_migrate.core.model import CLUSTERS, Member, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed, shell_word
@@ -37,7 +38,7 @@ _BY_NAME = (
 @check(real_case=_CASE, when="moving", timeout=30.0, sources="facts/kubernetes#dry-runs")
 def target_admits_the_pods(context: Context) -> CheckResult:
     """In a dry run, Talos accepts a Pod of each workload, with the limits, logins, priority and containers that it has on K3s."""
-    results = [_admission(context, member) for member in starting_members(context)]
+    results = [_admission(context, member) for member in starting_members(inventory_of(context))]
     problems = [result for result in results if result.verdict != "ok"]
     return first_problem(problems, none=ok(f"Talos accepts the Pods of {count(len(results), 'workload')} (checked with a dry run)", cluster="target"))
 
@@ -46,7 +47,7 @@ def target_admits_the_pods(context: Context) -> CheckResult:
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
     inventory, unmatched, is_final, fix = inventory_of(context), [], context.has_target, ""
-    for member in starting_members(context):
+    for member in starting_members(inventory_of(context)):
         copy = context.get(member.ref("target")).object if context.has_target else None
         spec = running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
         if demands_of(spec) and not _has_a_node(context, spec):
@@ -61,8 +62,8 @@ def node_selectors_match(context: Context) -> CheckResult:
         return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
     # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
     is_detected = all(_DETECTED_LABEL in workload for workload in unmatched)
-    waits_for_device = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
-    return (block if is_final and not waits_for_device else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)
+    is_carried = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
+    return (block if is_final and not is_carried else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)
 
 
 @check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory")
@@ -73,16 +74,23 @@ def helper_pods_fit(context: Context) -> CheckResult:
     namespaces = sorted(limited & {volume.namespace for volume in inventory.copied})
     for namespace in namespaces:
         metadata, spec = {"annotations": {MADE_BY: "dry-run"}}, {"activeDeadlineSeconds": DEADLINE}
-        refusal = _reason(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec, amounts=OF_A_HELPER))
+        refusal = reason_of(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec, amounts=OF_A_HELPER))
         if "quota: " in refusal or " usage per " in refusal:
             fix = f"raise it until the app has moved: kubectl -n {shell_word(namespace)} edit resourcequotas,limitranges"
             return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
 
 
-def starting_members(context: Context) -> list[Member]:
+def waits_for_device(context: Context, spec: Spec) -> bool:
+    """Whether the plan has a device of these Pods carried to Talos in the downtime. Older plans have `while-stopped` for any node selector."""
+    resources = [name for container in containers_of(spec) for name in value_at(container, "resources.limits") or () if "/" in name]
+    has_device = bool(resources) or has_portable_device(spec) or any(_DETECTED_LABEL in demand for demand in demands_of(spec))
+    return context.app is not None and bool(context.app.usb or (context.app.while_stopped and has_device))
+
+
+def starting_members(inventory: AppInventory) -> list[Member]:
     """An operator decides itself what its Pods look like, and a DaemonSet can have no node on purpose."""
-    members = (member for member in inventory_of(context).members if member.kind in BUILT_IN and not is_off(member))
+    members = (member for member in inventory.members if member.kind in BUILT_IN and not is_off(member))
     return [member for member in members if member.replicas or member.kind == "CronJob"]
 
 
@@ -121,7 +129,7 @@ def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tupl
     # The annotation lets it pass the policy of the fence.
     metadata = {"labels": template.get("labels") or {}, "annotations": {**(template.get("annotations") or {}), MADE_BY: "dry-run"}}
     tried = kube_of(context, side).dry_run_pod(namespace=member.namespace, metadata=metadata, spec=running_spec(member, workload))
-    pod, cluster, refusal = f"the Pod of {member.kind} {member.name}", CLUSTERS[side], _reason(tried)
+    pod, cluster, refusal = f"the Pod of {member.kind} {member.name}", CLUSTERS[side], reason_of(tried)
     if not refusal or f"exceeded quota: {FENCE}" in refusal:  # quotas are checked last
         return tried["spec"], ok()
     if "cannot create resource" in refusal:
@@ -149,7 +157,7 @@ def _traits(spec: Spec) -> dict[str, Any]:
     return {trait: value for trait, value in traits.items() if value}
 
 
-def _reason(tried: Mapping[str, Any]) -> str:
+def reason_of(tried: Mapping[str, Any]) -> str:
     """Why a dry run was refused, without the name that was made up for its Pod. "": it was accepted."""
     return "" if tried["spec"] else str(tried["message"]).split("is forbidden: ", 1)[-1][:300] or f"status {tried['status']}"
 

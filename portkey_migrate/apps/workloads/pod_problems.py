@@ -67,6 +67,17 @@ def why_it_waits(system: System, ref: Ref) -> str:
     return next(filter(None, texts), "Kubernetes gives no reason")
 
 
+def pending_warning(context: Context, ref: Ref, pod: Mapping[str, Any]) -> str:
+    """The newest event of a Pod, if it tells of a failed mount or sandbox. These show nowhere else."""
+
+    def newest() -> Sequence[Mapping[str, Any]]:
+        events = context.list(ref.system, "Event", ref.namespace)
+        return sorted((event for event in events if value_at(event, "involvedObject.uid") == pod["metadata"]["uid"]), key=_when)[-1:]
+
+    warning = _newest_events(newest, ref, [pod])
+    return warning if warning.startswith(("FailedMount", "FailedCreatePodSandBox")) else ""
+
+
 def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> list[LogExcerpt]:
     """The end of the failing container's log, and of the one before its last restart. Empty if no container has started yet."""
     containers = [(pod["metadata"]["name"], status) for pod in pods if not is_ready(pod) for status in _container_statuses(pod) if _has_log(status)]
@@ -136,6 +147,13 @@ def is_refused(pod: Mapping[str, Any]) -> bool:
     waiting = [value_at(status, "state.waiting") or {} for status in _container_statuses(pod)]
     is_rejected = value_at(pod, "status.phase") == "Failed" and bool(value_at(pod, "status.reason"))
     return is_rejected or any(state.get("reason") in _FINAL or "has runAsNonRoot" in state.get("message", "") for state in waiting)
+
+
+def has_no_node(pod: Mapping[str, Any]) -> bool:
+    """Whether the scheduler refuses a Pod, and waits neither for a volume nor for the end of Pods that it has preempted."""
+    scheduled = condition_of(pod, "PodScheduled")
+    is_waiting = "PersistentVolumeClaim" in str(scheduled.get("message")) or value_at(pod, "status.nominatedNodeName")
+    return scheduled.get("reason") == "Unschedulable" and not is_waiting
 
 
 def cannot_start(pods: Sequence[Mapping[str, Any]]) -> bool:

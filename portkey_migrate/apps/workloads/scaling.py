@@ -10,7 +10,8 @@ from typing import Any
 from portkey_migrate.apps.nodes.node_liveness import allow_silent_node, nodes_of, on_lost_nodes, record_nodes
 from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.storage.postgres import takes_writes
-from portkey_migrate.apps.workloads.pod_problems import explain, log_excerpts
+from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, has_no_node, log_excerpts, problems_of
+from portkey_migrate.apps.workloads.slow_ends import with_known_end
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.workloads import (
     POSTGRES_CLUSTER,
@@ -24,11 +25,13 @@ from portkey_migrate.core.cluster.workloads import (
 )
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import LogExcerpt, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
 
 _MOVED_OFF = f"metadata.annotations.{escape_key('portkey-migrate.io/moved-while-off')}"
+_TO_FIND_A_NODE = 30.0  # seconds in which a Pod that is ending may still free one
 
 
 class _StartOrStop(Step):
@@ -163,9 +166,7 @@ class SuspendDaemonSet(Suspend):
         pods = context.pods(change.ref)
         if context.rolling_back and ready + len(lost := on_lost_nodes(context, self.side, pods)) >= wanted:
             return warn(f"{ready} of {wanted} Pods ready; these nodes are not ready: {', '.join(nodes_of(lost))}", "", wanted=wanted, ready=ready)
-        why, command = explain(context, change.ref, pods)
-        message = f"{ready} of {wanted} Pods ready{f': {why}' if why else ''}"
-        return not_yet(message, watch=watch, waits_for="Pods to be ready", wanted=wanted, ready=ready).changed(fix=command)
+        return _starting(context, change.ref, f"{ready} of {wanted} Pods ready", watch, wanted=wanted, ready=ready)
 
 
 class KeepOff(Suspend):
@@ -207,9 +208,7 @@ class Operate(Suspend):
         ready = sum(map(is_ready, pods))
         needed = [pod for pod in pods if member.kind != POSTGRES_CLUSTER or is_primary_pod(pod)]  # further instances can take hours to join
         if member.replicas and not (needed and all(map(is_ready, needed))):
-            why, command = explain(context, change.ref, pods)
-            watch = Ref(self.side, "Pod", self.namespace, "")
-            return not_yet(f"{ready} of {len(pods)} Pods ready{f': {why}' if why else ''}", watch, "Pods to be ready").changed(fix=command)
+            return _starting(context, change.ref, f"{ready} of {len(pods)} Pods ready", Ref(self.side, "Pod", self.namespace, ""))
         return takes_writes(context, change.ref) if member.kind == POSTGRES_CLUSTER else ok(f"{ready} Pods ready")
 
 
@@ -238,14 +237,33 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
     if replicas and change.ref.system == "source" and before_the_drain(context):
         return warn(WAITS, "", **values)
     if replicas:
-        why, command = explain(context, change.ref, pods)
-        message = f"{values['ready']} of {replicas} Pods ready, {len(pods)} created{f': {why}' if why else ''}"
-        return not_yet(message, watch=watch, waits_for="Pods to be ready", **values).changed(fix=command)
+        return _starting(context, change.ref, f"{values['ready']} of {replicas} Pods ready, {len(pods)} created", watch, **values)
     result = not_yet(f"{count(len(pods), 'Pod has', 'Pods have')} not ended", watch=watch, waits_for="Pods to end", **values)
+    result = with_known_end(result, pods, context, waits=context.rolling_back)
     if change.ref.system != "source":
         return result
     record_nodes(context, "source", pods)
     return allow_silent_node(context, result)
+
+
+def _starting(context: Context, workload: Ref, progress: str, watch: Ref, **values: Any) -> CheckResult:
+    """The result for a workload whose Pods are not ready. It blocks if waiting for the limit would only lengthen the downtime."""
+    why, command = explain(context, workload, context.pods(workload))
+    if workload.system == "target" and not context.rolling_back and (cause := _why_start_fails(context)):
+        return block(f"the app cannot start: {cause}", **values).changed(fix=command)
+    return not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=command)
+
+
+def _why_start_fails(context: Context) -> str:
+    """Empty while the start on Talos can succeed. An app may wait for a device that is carried, and for the others if all move at once."""
+    app, inventory = context.app, context.inventory
+    if app is None or inventory is None or inventory.strategy != ROLLING or app.usb or app.while_stopped:
+        return ""
+    pods = [pod for member in inventory.members if member.kind != "CronJob" for pod in context.pods(member.ref("target"))]
+    waits = [context.seconds_since(f"no node for {pod['metadata']['uid']}") for pod in pods if has_no_node(pod)]
+    if not cannot_start(pods) and max(waits, default=0.0) < _TO_FIND_A_NODE:
+        return ""
+    return "; ".join(dict.fromkeys(problem for pod in pods if not is_ready(pod) for problem in problems_of(pod)))
 
 
 def _without_lost_pods(context: Context, pods: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:

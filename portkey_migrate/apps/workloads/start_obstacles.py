@@ -1,4 +1,4 @@
-"""Finds what would work against the stop or the start of an app, while it still serves: scalers, and calls of its own public names."""
+"""Finds what would work against the stop or the start of an app, while it still serves: scalers, Jobs, and calls of its own public names."""
 
 from __future__ import annotations
 
@@ -6,11 +6,13 @@ import json
 import re
 from collections.abc import Iterator
 
+from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import containers_of, is_selected
+from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
+from portkey_migrate.core.cluster.workloads import containers_of, is_selected, pod_spec
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
@@ -67,3 +69,40 @@ def app_starts_without_its_hosts(context: Context) -> CheckResult:
                 fix = f"phases/apps.yaml: select: [{{namespace: {key.namespace}, names: [{key.name}]}}]"
                 return warn(f"{what}. If it needs that host to start, the move fails: make it an app of its own", fix, cluster="source")
     return ok("no workload names a host that another one serves", cluster="source")
+
+
+@check(needs_target=False, real_case="test_ordinary_apps.py::test_app_that_waits_for_a_job", sources="facts/kubernetes#permissions")
+def awaited_jobs_are_on_target(context: Context) -> CheckResult:
+    """Talos has each Job that a Pod names at its start and may read. A Job that has run on K3s is not copied, so the Pod would wait for ever."""
+    inventory, results = inventory_of(context), []
+    is_prepared = context.has_target and context.migration.reached(context.subject, "prepared")
+    assignment = read_assignment(context, context.app)
+    for member in (member for member in inventory.members if member.replicas):
+        for job in _awaited_jobs(ObjectKey(member.kind, member.namespace, member.name), assignment):
+            what = f"{member.kind} {member.name} names Job {job.name} and may wait for it, but that Job is not copied to Talos"
+            if is_prepared and all(found["metadata"]["name"] != job.name for found in context.list("target", "Job", job.namespace)):
+                create = _kubectl(context, job.ref("target"), "create", f"--image={helper_image(context, STORAGE_TEST)}", "--", "true")
+                results.append(block(what, ["# create a Job of that name that does nothing:", create]))
+            elif not is_prepared and str(job) not in (*inventory.owned, *inventory.shared):
+                results.append(warn(what, "once Talos has the namespace, create a Job of that name there"))
+    return worst_of(results, ok("no Pod is known to wait for a Job that Talos lacks")).changed(values={"cluster": "both"})
+
+
+def _awaited_jobs(workload: ObjectKey, assignment: Assignment) -> list[ObjectKey]:
+    spec = pod_spec(workload.kind, assignment.objects.get(workload))
+    commands = [container.get(part) for container in containers_of(spec) for part in ("command", "args")]
+    variables = [variable.get("value") for container in spec.get("initContainers") or () for variable in container.get("env") or ()]
+    words = re.findall(r"[\w.-]+", " ".join([*(word for command in commands for word in command or ()), *filter(None, variables)]))
+    jobs = [job for word in dict.fromkeys(words) if (job := ObjectKey("Job", workload.namespace, word)) in assignment.objects]
+    return jobs if jobs and _may_read_jobs(workload.namespace, spec.get("serviceAccountName") or "default", assignment) else []
+
+
+def _may_read_jobs(namespace: str, account: str, assignment: Assignment) -> bool:
+    for key, binding in assignment.objects.items():
+        subjects = binding.get("subjects") or () if key.kind in ("RoleBinding", "ClusterRoleBinding") else ()
+        if any((subject.get("namespace") or key.namespace, subject["name"]) == (namespace, account) for subject in subjects):
+            kind, name = binding["roleRef"]["kind"], binding["roleRef"]["name"]
+            rules = value_at(assignment.objects.get(ObjectKey(kind, key.namespace if kind == "Role" else "", name)), "rules") or ()
+            if any({"jobs", "jobs/status", "*"}.intersection(rule.get("resources") or ()) for rule in rules):
+                return True
+    return False

@@ -33,8 +33,6 @@ Resources = Mapping[str, Mapping[str, str]]
 
 #: For a Pod that copies or exports a volume.
 OF_A_HELPER: Resources = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"cpu": "500m", "memory": "512Mi"}}
-#: For a container that only makes its node pull an image.
-OF_A_PULL: Resources = {"requests": {"cpu": "1m", "memory": "16Mi"}, "limits": {"cpu": "100m", "memory": "32Mi"}}
 #: For a Pod that is never started.
 OF_A_DRY_RUN: Resources = {"requests": {"cpu": "1m", "memory": "1Mi"}, "limits": {"cpu": "1m", "memory": "1Mi"}}
 #: A ResourceQuota refuses every Pod until its controller has counted what is used.

@@ -18,6 +18,7 @@ CHECKS: Final = {
     "hold-holds": "gitops-stays-paused",
     "hold-is-tolerated": "gitops-pause-is-tolerated",
     "image-has-no-watcher": "volume-has-no-writer",
+    "image-is-on-the-target": "target-can-run-the-pods",
     "namespace-is-the-apps-own": "app-is-not-on-the-target",
     "node-answered": "node-is-responsive",
     "nothing-drifts-when-released": "no-drift-before-release",

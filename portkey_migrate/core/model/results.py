@@ -19,6 +19,8 @@ SEND_AGAIN = "send_again"
 EXPECTED_DOWNTIME = "expected_downtime"
 #: A value of a result that is not final yet: the share of the work that is done, from 0 to 1, for a progress bar.
 PROGRESS = "progress"
+#: A value of a result that is not final yet: what it waits for has a deadline that lies ahead, so its own time-out has not begun.
+END_IS_KNOWN = "end_is_known"
 
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 #: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.

@@ -2,7 +2,7 @@
 
 A pass is one object here, `Ref("copies", "Pass", NAMESPACE, "CLAIM.SENDER.PASS")`. It exists while the sender is asked for it. If a Pod is
 lost, the next attempt replaces all helpers, which only costs the time to read both volumes again. `Helpers` are all of them, `Sender` and
-`Receiver` those of one side, and `Pull` is the Pod for the images of the app. They exist until the last one is deleted. `restore` has one Pod.
+`Receiver` those of one side, and `Pull` is a Pod of earlier releases. They exist until the last one is deleted. `restore` has one Pod.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import hmac
 import json
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from http import HTTPStatus
@@ -272,10 +271,7 @@ class Copies(HelperPods):
         spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": COPY_PORT}]}
         self._create_if_missing(service, move, flatten(spec, "spec"), part(token, "service"))
         problem = f"the Pod {copy.helper} that receives {copy.claim} has no node"
-        node, address = self.wait_for(partial(self._place_of_receiver, copy), problem, copy.pod(copy.receiver))
-        if sent.get("app"):
-            with suppress(SendRefused):  # the app pulls its images itself
-                self._create_if_missing(copy.pull, move, copy_pods.pull(copy.pull.name, node, sent["app"]), part(token, "pull"))
+        address = self.wait_for(partial(self._address_of_receiver, copy), problem, copy.pod(copy.receiver))
         pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, address, token))
         self._start_program(copy, copy.sender, move, pod, token)
 
@@ -293,15 +289,15 @@ class Copies(HelperPods):
         for kind, content in (("Secret", {"stringData.key": key}), ("ConfigMap", files), ("Pod", pod)):
             self._create_if_missing(replace(copy.pod(side), kind=kind), move, content, part(token, f"{side}-{kind}"))
 
-    def _place_of_receiver(self, copy: Pass) -> tuple[str, ...]:
-        """Its node, and where the other cluster reaches it: a port of that node. (): it has none yet."""
+    def _address_of_receiver(self, copy: Pass) -> str:
+        """Where the other cluster reaches the receiver: a port of its node. Empty while it has none."""
         system, ref = self.systems[copy.receiver], copy.pod(copy.receiver)
         pod = system.read(ref).object
         if failure := why_it_failed(pod):
             raise SendRefused(0, "Failed", f"its Pod on the {copy.receiver} {failure}")
         host = value_at(pod, "status.hostIP")
         ports = value_at(system.read(replace(ref, kind="Service")).object, "spec.ports") if host else None
-        return (value_at(pod, "spec.nodeName"), f"{host}:{ports[0]['nodePort']}") if ports else ()
+        return f"{host}:{ports[0]['nodePort']}" if ports else ""
 
 
 def copies_of(context: Context) -> Copies:

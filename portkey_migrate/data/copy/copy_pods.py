@@ -1,4 +1,4 @@
-"""The Pods of a copy: a sender and a receiver that run the program in `volume_copy/`, and a Pod that makes a node pull the images of the app."""
+"""The Pods of a copy: a sender and a receiver that run the program in `volume_copy/`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from typing import Any
 
 from portkey_migrate.apps.storage.helper_pods import DEADLINE, placed
 from portkey_migrate.core.cluster.names import COPY_LABEL, FENCE, MADE_BY, WITHOUT_HELPER_PODS
-from portkey_migrate.core.cluster.own_pods import OF_A_PULL
 from portkey_migrate.core.model import Fields, escape_key, unflatten, value_at
 from portkey_migrate.data.copy.volume_copy import ENVIRONMENT
 from portkey_migrate.data.copy.volume_copy.tree import KEPT
@@ -20,7 +19,6 @@ KEPT_IN = "/kept"  # where a receiver has the claim for what it replaces
 REQUEST = "portkey-migrate.io/pass"
 REQUEST_FIELD = f"metadata.annotations.{escape_key(REQUEST)}"
 _LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
-_CANNOT_PULL = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName")
 
 
 def sender(helper: str, claim: str, sent: Fields, side: str, request: str) -> Fields:
@@ -64,29 +62,6 @@ def fits(receiver: Mapping[str, Any], sent: Fields) -> bool:
     """Whether a receiver has the place for kept files that the plan names now."""
     kept = next((volume for volume in value_at(receiver, "spec.volumes") or () if volume["name"] == "kept"), None)
     return bool((value_at(kept, "persistentVolumeClaim.claimName") or "") == sent.get("keep_in", ""))
-
-
-def pull(name: str, node: str, app: Mapping[str, Any]) -> Fields:
-    """No code of the images runs: the command does not exist, so each container fails once its image is there. `app`: from `images_of_app`."""
-    containers = [
-        {"name": f"image-{n}", "image": image, "command": ["/pull_only"], "resources": OF_A_PULL} for n, image in enumerate(app["images"], 1)
-    ]
-    spec = {"nodeName": node, "tolerations": [{"operator": "Exists"}], "containers": containers, **app["login"]}
-    return {_LABEL_FIELD: name, **placed(spec, {})}
-
-
-def is_pulling(pod: Mapping[str, Any] | None) -> bool:
-    """Whether the Pod of `pull` still waits for an image."""
-    if pod is None or value_at(pod, "status.phase") in ("Succeeded", "Failed"):
-        return False
-    statuses = value_at(pod, "status.containerStatuses")
-    return not statuses or any(value_at(status, "state.waiting.reason") == "ContainerCreating" for status in statuses)
-
-
-def missing_images(pod: Mapping[str, Any] | None) -> list[str]:
-    """The images that the node of the Pod of `pull` could not pull."""
-    statuses = value_at(pod, "status.containerStatuses") or ()
-    return [str(status["image"]) for status in statuses if value_at(status, "state.waiting.reason") in _CANNOT_PULL]
 
 
 # ---- the same as commands, for the rollback runbook ----

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.images import images_of_app
 from portkey_migrate.apps.storage import helper_pods
 from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app, place_of_app
 from portkey_migrate.apps.workloads.pod_problems import explain
@@ -20,7 +19,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, f
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step, inventory_of
-from portkey_migrate.core.text import count, duration, listed
+from portkey_migrate.core.text import count, duration
 from portkey_migrate.data.copy import copy_pods
 from portkey_migrate.data.copy.copies import (
     AGAIN,
@@ -129,7 +128,6 @@ class CopyVolume(_OfPass):
         if self.copy == LAST or (self.copies_back and self.copy == TIMED) or (first is not None and "request" not in first.sent_only):
             sent[self.sender].pop("owners", None)
         if self.copy != LAST:
-            sent["app"] = images_of_app(context, self._pass.receiver, self.namespace)
             sent["idle"] = _IDLE if may_be_anywhere(context, self.namespace, self.claim, self.sender) else 0
         return sent
 
@@ -215,7 +213,7 @@ class CopyVolume(_OfPass):
             return block(f"its Pod on the {self.sender} was deleted", "", **{SEND_AGAIN: True})
         status = seen.object["status"]
         if status.get("done"):
-            return self._with_images(self._result(status, context), context)
+            return self._result(status, context)
         if error := status.get("error"):
             reason = status["line"].get("reason", "")
             return block(f"{error.rstrip('.')}{self._remedy(reason, change, context)}", reason=reason)
@@ -264,15 +262,6 @@ class CopyVolume(_OfPass):
             values |= {LEFTOVER: kept["folder"], LEFTOVER_TEXT: ". ".join([*warnings, where])}
             text = text if self.copies_back else where
         return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings]), fix)
-
-    def _with_images(self, result: CheckResult, context: Context) -> CheckResult:
-        """A pass before the downtime also waits until the node has the images of the app."""
-        pod = context.get(self._pass.pull).object if result.passes and self.copy in (FIRST, AGAIN) else None
-        if copy_pods.is_pulling(pod):
-            return not_yet("the files have arrived, and the node pulls the images of the app", None, "images", **{RETRY_AFTER: self._pause(context)})
-        if missing := copy_pods.missing_images(pod):
-            return result.changed(verdict="warn", message=f"{result.message}; the {self._pass.receiver} could not pull {listed(missing)}")
-        return result
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
@@ -381,7 +370,7 @@ class EndReceiver(EndCopy):
 
 
 class EndPull(EndCopy):
-    """Deletes the Pod that has pulled the images of the app. It counts as failed, which monitoring would report."""
+    """Deletes the Pod with which an earlier release has pulled the images of the app."""
 
     kind = "end-pull"
     name_format = "end-pull-{copy}:{sender}/{label}"

@@ -154,7 +154,7 @@ def _obstacle_on_talos(context: Context, disk: DataDisk) -> str:
     if context.exists(_on_talos(disk)):
         return "its configuration has this disk already"
     claims = {volume.claim for volume in inventory_of(context).volumes if volume.disk == disk}
-    pods = ({"spec": running_spec(member, context.get(member.ref("target")).object)} for member in starting_members(context))
+    pods = ({"spec": running_spec(member, context.get(member.ref("target")).object)} for member in starting_members(inventory_of(context)))
     reasons = (Place.of(node, ()).why_not(pod) for pod in pods if claims & claims_of(pod))
     return next((f"the app cannot run there ({reason})" for reason in reasons if reason), "")
 

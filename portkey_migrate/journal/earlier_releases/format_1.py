@@ -66,7 +66,7 @@ _CONTAINERS: Final = frozenset({"Namespace", "CustomResourceDefinition", "Persis
 
 
 def renamed_check(id_: str) -> str:
-    return CHECKS.get(id_, id_)
+    return id_ if id_ == "image-is-on-the-target" else CHECKS.get(id_, id_)  # its successor checks more than this record has
 
 
 def name(old_name: str, old_item: Data) -> str:

@@ -30,11 +30,11 @@ def image_differs(world: Simulation, app: str) -> None:
     commit_change(world, "target", app, with_containers(lambda one: {"image": one["image"].partition("@")[0] + digest}))
 
 
-@scenario(after="prepared")
+@scenario(after="prepared", passes=True)
 def image_not_pulled(world: Simulation, app: str) -> None:
     """The app's image is on no node of the target.
 
-    The first start would pull it during the outage.
+    A placeholder pulls it before the downtime.
     """
     digests = {one["image"].partition("@")[2] for deployment in world.store.list("source", "Deployment", app)
               for one in deployment["spec"]["template"]["spec"]["containers"]}  # fmt: skip

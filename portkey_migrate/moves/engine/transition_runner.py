@@ -185,7 +185,7 @@ class TransitionRunner:
             self.context.results = {**self.context.results, row.name: result}
             self._remember(item, applied)
             if isinstance(item, Step) and result.passes:
-                undos.record_created_uids(self.journal, row, self.context)
+                self._conclude_creation(row, item)
         elif isinstance(item, Check):
             check = registry.check_by_id(item.check)
             # An app that has answered on Talos has started there, so a longer wait for its routes would only add downtime.
@@ -520,6 +520,11 @@ class TransitionRunner:
         return None
 
     # ---- a create request without a reply may land after a read did not find the object ----
+
+    def _conclude_creation(self, row: Row, step: Step) -> None:
+        undos.record_created_uids(self.journal, row, self.context)
+        if step.is_deleted_soon and row.doubt_until is not None:
+            self._wait_until_request_expires(row)
 
     def _request_without_reply(self, row: Row) -> Row | None:
         if row.undoes is None or row.change is None:

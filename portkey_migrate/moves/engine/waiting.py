@@ -9,7 +9,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import NotServed, Unreachable
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import END_IS_KNOWN, CheckResult
 from portkey_migrate.core.ports import Clock
 from portkey_migrate.moves import registry
 
@@ -29,18 +29,20 @@ def repeat_until_final(
 
     After a timeout it returns the last result. `on_wait(result, seconds_so_far)` is called before each wait, to report progress.
     """
-    began, is_unread = context.clock.monotonic(), False
+    began, is_unread, limit = context.clock.monotonic(), False, timeout
     while True:
         looked = context.clock.monotonic()
         result = _run(context, check_once)
         passed = context.clock.monotonic() - began
-        if result.verdict != "not-yet" or passed >= timeout:
+        if result.values.get(END_IS_KNOWN):
+            limit = passed + WATCH_TIMEOUT + timeout  # the deadline can pass during the next watch
+        if result.verdict != "not-yet" or passed >= limit:
             return result if result.verdict != "not-yet" else result.changed(message=f"{result.message}, after {passed:.0f} s")
         is_unread, was_unread = "unread" in result.values, is_unread
         if is_unread and not was_unread:
             continue  # a single lost reply costs no downtime
         on_wait(result, passed)
-        left = timeout - passed
+        left = limit - passed
         if result.watch is None:
             spent = context.clock.monotonic() - looked
             usual = RETRY_INTERVAL if is_unread else max(POLL_INTERVAL - spent, MIN_PAUSE)

@@ -160,6 +160,12 @@ def _for_changes(namespace: str) -> Iterator[Permission]:
     yield from (Permission(verb, "source", kind, namespace, without_it=lack) for verb in ("create", "patch") for kind in SETTINGS)
 
 
+def _for_placeholders(namespace: str) -> Iterator[Permission]:
+    """The role of an earlier release can lack them."""
+    lack = "the Pods of the app are not tried before its downtime"
+    yield from (Permission(verb, "target", "Pod", namespace, without_it=lack) for verb in ("get", "create", "delete"))
+
+
 def _read_for_app(context: Context) -> Iterator[Permission]:
     inventory = inventory_of(context)
     is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
@@ -178,7 +184,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it
-        yield from _for_changes(namespace) if inventory.strategy == ROLLING else ()
+        yield from (*_for_changes(namespace), *_for_placeholders(namespace)) if inventory.strategy == ROLLING else ()
         yield from _behind_a_login(namespace) if inventory.has_relays or inventory.strategy != ROLLING else ()
         yield from (Permission("list", "target", kind, namespace) for kind in RUNS)
         if not inventory.has_namespace_fence:

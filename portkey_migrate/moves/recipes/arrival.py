@@ -8,14 +8,46 @@ from dataclasses import replace
 from portkey_migrate.apps.images import PinImages, RestoreStrategy, UnpinImages
 from portkey_migrate.apps.objects.copying import GiveToHelm, pins_images
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.workloads.admission import starting_members
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
+from portkey_migrate.apps.workloads.placeholders import EndPlaceholder, MakePlaceholder, PullImages
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off
-from portkey_migrate.core.items import Check, Confirm, Item
+from portkey_migrate.core.items import Check, Confirm, Item, undo
 from portkey_migrate.core.model import AppInventory, Member, Side
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
+
+_MOST_PLACEHOLDERS = 10  # of one workload
+
+
+def try_pods(inventory: AppInventory, turn: str, meanwhile: Sequence[Item] = ()) -> list[Item]:
+    """`turn`: `first` in the preparation, and `again` before the downtime, because other apps can have filled Talos since.
+
+    `meanwhile`: the items that run while the placeholders start.
+    """
+    made, ended = (_placeholders(step, "target", turn, inventory) for step in (MakePlaceholder, EndPlaceholder))
+    return [*made, *meanwhile, *([Check("target-can-run-the-pods")] if made else []), *ended]
+
+
+def remove_placeholders(inventory: AppInventory, turn: str) -> list[Item]:
+    """Undoes `try_pods`, which can have ended before it deleted them."""
+    return undo(_placeholders(MakePlaceholder, "target", turn, inventory))
+
+
+def pull_on_source(inventory: AppInventory) -> list[Item]:
+    """Before the downtime of a rollback that copies volumes back."""
+    return [item for step in (PullImages, EndPlaceholder) for item in _placeholders(step, "source", "again", inventory) if inventory.copied]
+
+
+def _placeholders(step: type[MakePlaceholder | EndPlaceholder], side: Side, turn: str, inventory: AppInventory) -> list[Item]:
+    """One step for each replica. A CronJob has one, and so has a DaemonSet, whose number of Pods follows the nodes."""
+    return [
+        step(side, turn, member.kind, member.namespace, member.name, replica)
+        for member in starting_members(inventory)
+        for replica in range(1 if member.kind in ("CronJob", "DaemonSet") else min(member.replicas, _MOST_PLACEHOLDERS))
+    ]
 
 
 def pin_images(inventory: AppInventory) -> list[Item]:

@@ -43,7 +43,7 @@ def obstacles(context: Context, rows: Sequence[NewRow]) -> Iterator[CheckResult]
     require_access_to_disks(context)
     yield statefulsets_keep_their_claims(replace(context, rolling_back=True))
     # A rollback waits for no Pod of a CronJob.
-    stopped = [member for member in starting_members(context) if member.kind != "CronJob" and not context.pods(member.ref("source"))]
+    stopped = [member for member in starting_members(inventory_of(context)) if member.kind != "CronJob" and not context.pods(member.ref("source"))]
     for results in (_other_users(context), *(_start_on_k3s(context, member) for member in stopped)):
         try:
             yield from results

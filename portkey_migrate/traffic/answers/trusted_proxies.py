@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Sequence
 from http import HTTPStatus
+from importlib.resources import files
 from ipaddress import IPv4Network
 
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.apps.workloads.in_containers import run_in
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import listed, visible
 from portkey_migrate.traffic.addresses.pools import ipv4_network
 
 #: K3s and Talos give each node a part of a network of this size.
 _USUAL_PREFIX = 16
+_NO_SETTINGS = re.compile(r"(/host)?/(dev|proc|sys|var/run/secrets)(/|$)")
 
 
 def networks_of_nodes(context: Context, side: str) -> list[IPv4Network]:
@@ -31,3 +39,32 @@ def explain_refusal(before: int, now: int, of_k3s: Sequence[IPv4Network], of_tal
 def _whole(parts: Sequence[IPv4Network]) -> str:
     """The Pod network that these parts are of, so that a remedy also covers the nodes that join later."""
     return listed(sorted({str(part.supernet(new_prefix=min(part.prefixlen, _USUAL_PREFIX))) for part in parts}))
+
+
+@check(real_case="test_ordinary_apps.py::test_app_that_trusts_only_the_proxies_of_k3s", sources="facts/kubernetes#connections-between-clusters")
+def app_trusts_the_new_proxies(context: Context) -> CheckResult:
+    """No list of trusted proxies in the app's variables or mounted files has the Pod network of K3s without that of Talos."""
+    inventory, of_k3s, of_talos = inventory_of(context), networks_of_nodes(context, "source"), networks_of_nodes(context, "target")
+    if not (inventory.hosts and context.rollback_seconds and of_k3s and of_talos) or _whole(of_k3s) == _whole(of_talos):
+        return skip("no downtime brings the app proxies in another network", cluster="both")
+    script, places, unread = files(__package__).joinpath("find_proxies.sh").read_text(), [], []
+    for member in inventory.members:
+        pod = next(filter(is_ready, context.pods(member.ref("source"))), {})
+        for container in value_at(pod, "spec.containers") or ():
+            folders = [mount["mountPath"] for mount in container.get("volumeMounts") or () if not _NO_SETTINGS.match(mount["mountPath"])]
+            result, name = run_in(context, pod, container["name"], "sh", "-c", script, "sh", *folders), f"{member.label}/{container['name']}"
+            places += [f"{visible(place)} of {name}" for place in lists_without_talos(result.stdout, of_k3s, of_talos)]
+            unread += [name] if result.code else []
+    if places:
+        what = f"the trusted proxies in {listed(places)} include the Pod network of K3s ({_whole(of_k3s)}), and not that of Talos"
+        return block(what, f"add {_whole(of_talos)} to that list, on K3s", cluster="both")
+    return ok(f"found no list of proxies that lacks Talos{f'; {listed(unread)} could not be searched' if unread else ''}", cluster="both")
+
+
+def lists_without_talos(output: str, of_k3s: Sequence[IPv4Network], of_talos: Sequence[IPv4Network]) -> Iterator[str]:
+    """The places in the output of find_proxies.sh that trust the Pods of a node of K3s, and not all Pods of Talos."""
+    lines = (line.partition(" ") for line in output.splitlines())
+    for place, trusted in grouped((place, network) for text, _, place in lines if (network := ipv4_network(text))).items():
+        covered = {part for part in (*of_k3s, *of_talos) if any(map(part.subnet_of, trusted))}
+        if covered.intersection(of_k3s) and not covered.issuperset(of_talos):
+            yield place

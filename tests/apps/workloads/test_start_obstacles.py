@@ -10,15 +10,17 @@ from portkey_migrate.apps.fence import close_fence
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.apps.workloads.running_app import app_runs_on_source
-from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, scalers_are_paused
+from portkey_migrate.apps.workloads.scaling import Scale
+from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_its_hosts, awaited_jobs_are_on_target, scalers_are_paused
 from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
-from portkey_migrate.core.model import Member
+from portkey_migrate.core.model import Change, Member
 from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
 from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS, downtime_fits_the_limit, start_fits_the_limit
 from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.methods import METHODS
+from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest, website, workload
 from tests.support.two_clusters import TwoClusters, controller
 from tests.support.vaultwarden import INVENTORY, NAME, NOW, clusters, make_object, pod
@@ -140,3 +142,33 @@ def test_replicas_on_talos_need_the_label_the_policy_and_its_binding(clusters, l
 def test_it_is_recorded_whether_ready_pods_have_started(clusters, probe, counts):
     clusters.source.get("Pod", "vaultwarden-1")["spec"]["containers"][0][probe] = {"tcpSocket": {"port": 80}}
     assert start_fits_the_limit(clusters.context()).values[HAS_PROBES] is counts
+
+
+@pytest.mark.parametrize(
+    ("argument", "readable", "on_talos", "verdict"),
+    [
+        ("job/schema", "jobs", False, "block"),
+        ("job/schema", "jobs", True, "ok"),
+        ("job/schema", "pods", False, "ok"),
+        ("schema.sql", "jobs", False, "ok"),
+    ],
+)
+def test_job_has_to_be_on_talos_if_a_pod_names_it_and_may_read_it(clusters, argument, readable, on_talos, verdict):
+    job = workload(f"Job/{NAME}/schema")
+    binding = make_object(
+        "RoleBinding", "reader", roleRef={"kind": "Role", "name": "reader"}, subjects=[{"kind": "ServiceAccount", "name": "default"}]
+    )
+    clusters.source.put(job, binding, make_object("Role", "reader", rules=[{"resources": [readable]}]))
+    clusters.source.get("Deployment")["spec"]["template"]["spec"]["initContainers"] = [{"name": "wait", "image": "kubectl", "args": [argument]}]
+    clusters.target.put(*[job] * on_talos)
+    assert awaited_jobs_are_on_target(prepared(clusters)).verdict == verdict
+
+
+@pytest.mark.parametrize(("by_hand", "verdict"), [({}, "block"), ({"talos": "Is the stick there?"}, "not-yet")])
+def test_start_without_a_node_is_given_up_unless_a_device_is_carried(clusters, by_hand, verdict):
+    clusters.clock, clusters.app = FakeClock(), replace(clusters.app, while_stopped=by_hand)
+    clusters.target.put(pod("new", "") | {"status": {"conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]}})
+    step, change = Scale("target", "Deployment", NAME, NAME, 1), Change(MEMBER.ref("target"), {}, {"spec.replicas": 1})
+    assert step.verify(change, prepared(clusters)).verdict == "not-yet"
+    clusters.clock.sleep(30)
+    assert step.verify(change, prepared(clusters)).verdict == verdict

@@ -238,20 +238,6 @@ def test_requests_that_a_limit_range_refuses_are_left_out(home: Home) -> None:
     assert [home.pod(side)["spec"]["containers"][0]["resources"] for side in SIDES] == [{"requests": {"cpu": "10m", "memory": "64Mi"}}, {}]
 
 
-def test_first_pass_waits_for_the_images_of_the_app(home: Home) -> None:
-    spec = {"containers": [{"name": "web", "image": "notes:1"}], "imagePullSecrets": [{"name": "login"}]}
-    home.clusters["target"].put("Deployment", APP, spec={"replicas": 0, "template": {"spec": spec}})
-    change = home.start(FIRST)
-    home.answer(**DONE)
-    (pull,) = (pod for pod in home.helpers("target") if "volumes" not in pod["spec"])
-    assert (pull["spec"]["nodeName"], pull["spec"]["imagePullSecrets"]) == ("node", [{"name": "login"}])
-    assert home.verify(FIRST, change).verdict == "not-yet"
-    pull["status"]["containerStatuses"] = [{"image": "notes:1", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]
-    assert home.verify(FIRST, change).message.endswith("the target could not pull notes:1")
-    pull["status"] = ended(exitCode=128, reason="StartError")
-    assert home.verify(FIRST, change).verdict == "ok"
-
-
 def test_copy_back_gets_the_claim_that_the_plan_names_later(home: Home) -> None:
     home.start(BACK)
     home.app = replace(home.app, keep_replaced_in="spare")
@@ -303,11 +289,6 @@ def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypat
     assert "would have to read all files again" in registry.check_by_id("downtime-fits-the-limit").run(context).message
 
 
-def test_no_warning_says_that_images_are_missing_which_the_copy_pulls(home: Home) -> None:
-    """A Node lists an image only some time after it was pulled."""
-    assert registry.check_by_id("image-is-on-the-target").run(home.context()).message.startswith("the copy of its volumes pulls")
-
-
 def test_refused_connection_is_shown_only_when_the_receiver_should_listen(home: Home) -> None:
     change, context = home.start(FORWARD), home.context()
     home.pod("target")["status"]["phase"] = "Running"
@@ -347,7 +328,7 @@ def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
     home.pod("target")["status"] = {"phase": "Pending", "hostIP": "192.168.1.20", "containerStatuses": [{"name": "copy", "state": waiting}]}
     for side in SIDES:
         home.pod(side)["metadata"]["name"] = "pm-copy"
-    assert home.verify(FORWARD, change).message == "the pass is starting; on the target: ImagePullBackOff: too many requests"
+    assert home.verify(FORWARD, change).message == "the pass is starting; on the target: container copy: ImagePullBackOff: too many requests"
 
 
 def test_pod_that_is_lost_just_before_a_reminder_is_reported(home: Home) -> None:

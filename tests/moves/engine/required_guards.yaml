@@ -8,7 +8,7 @@ app:
     csi-secrets-are-there databases-can-be-read dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app flux-can-take-over folders-have-no-other-writers
     gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume permissions-suffice
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
-    settings-are-on-target scalers-are-paused start-fits-the-limit app-starts-without-its-hosts
+    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
     host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move
@@ -16,19 +16,19 @@ app:
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
-    folders-have-no-other-writers hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
+    folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
-    settings-are-on-target scalers-are-paused start-fits-the-limit app-starts-without-its-hosts
+    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
-    folders-have-no-other-writers hosts-answer-before-the-move image-is-on-the-target image-names-are-plain nothing-else-mounts-the-volume
+    folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
-    settings-are-on-target scalers-are-paused start-fits-the-limit app-starts-without-its-hosts
+    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own

@@ -24,9 +24,11 @@ FORWARD = {state: list(items) for state, items in METHOD.forward(APP, INVENTORY)
 BACK = {state: list(items) for state, items in METHOD.back(APP, INVENTORY).items()}
 #: Not undone on purpose: restore points, and the paused sync on the target, because the app can move again.
 KEPT = ("restore-point-t0:ceph/csi-vol-1", "pause-sync:target/vaultwarden")
+#: It deletes what an earlier step has created, so it needs no undo.
+END_OF_PLACEHOLDER = "end-placeholder-{}:target/Deployment/vaultwarden/vaultwarden/0"
 #: Removed with another object: the Deployment is deleted, and scaling it up would wait for Pods that the quota blocks. The stand-ins go
 #: with `remove-stand-ins`.
-REMOVED_WITH_ANOTHER = ("scale-to-0:target/vaultwarden", "add-stand-ins")
+REMOVED_WITH_ANOTHER = ("scale-to-0:target/vaultwarden", "add-stand-ins", END_OF_PLACEHOLDER.format("first"))
 
 
 def _names(items: list[Item]) -> list[str]:
@@ -48,7 +50,7 @@ def test_each_step_after_prepared_is_undone_or_kept() -> None:
     undone = [item.step.name for item in BACK["prepared"] if isinstance(item, Undo)]
     way_back = ("settle-before-end-lead-back", "end-lead-back", "settle-before-asking-again")
     without_a_trace = [f"{step}:source/vaultwarden/vaultwarden" for step in way_back]
-    assert sorted(set(done) - set(undone)) == sorted([*KEPT, *without_a_trace])
+    assert sorted(set(done) - set(undone)) == sorted([*KEPT, *without_a_trace, END_OF_PLACEHOLDER.format("again")])
 
 
 def test_rollback_to_planned_undoes_each_step_of_prepared() -> None:
@@ -57,7 +59,7 @@ def test_rollback_to_planned_undoes_each_step_of_prepared() -> None:
     undone = [item.step.name for item in BACK["planned"] if isinstance(item, Undo)]
     assert set(done) - set(undone) == set(REMOVED_WITH_ANOTHER)
     assert set(KEPT[1:]) <= set(undone)
-    assert undone[0] == done[-1]
+    assert undone[0] == done[-2]  # the last step deletes the placeholder
     assert undone[-2:] == done[:2]
 
 

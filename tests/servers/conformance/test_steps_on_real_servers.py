@@ -52,6 +52,7 @@ from tests.servers.conformance.kubelet import AdminClient, Kubelet
 #: Steps of other systems, of kinds that these servers do not have, and for other apps.
 LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point", "add-stand-ins"})
 LEFT_OUT |= {"keep-connections"}  # it changes nothing on a cluster without Cilium
+LEFT_OUT |= {"placeholder", "end-placeholder"}  # they are for real kubelets, and the second takes the first back
 #: Objects that follow from others, and objects that a controller creates in each namespace.
 DERIVED = frozenset({"Event", "Pod", "ReplicaSet", "Lease", "EndpointSlice", "Endpoints"})
 DEFAULT_OBJECTS = frozenset({("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")})

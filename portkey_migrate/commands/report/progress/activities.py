@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.steps import Step
 from portkey_migrate.moves.stored_items import effect_of
 
 
@@ -27,6 +28,8 @@ _STEPS = (
     ("Let it call other apps", "Remove the stand-ins", "stand-in stand-in-copy stand-in-namespace"),
     ("Create its objects on Talos", "Delete its objects on Talos", "object secret labelled-secret staged-sync link-top-folder"),
     ("Create its objects on Talos", "Delete its objects on Talos", "retain volume claim empty-claim missing-claim folder-volume folder-claim"),
+    ("Create placeholders on Talos", "", "placeholder"),
+    ("Pull its images on K3s", "", "pull-images"),
     ("Start the relays", "Remove the relays", "relay relay-secret relay-policy to-service to-policy follower-service sender-service"),
     ("Update the relays", "", "renew update start-new-pods"),
     ("Stop the idle relays", "Start the relays", "stop-relay"),
@@ -101,7 +104,7 @@ _STEPS = (
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images restore-strategy"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address"),
-    ("", "", "keep-sender end-copy end-receiver end-pull end-export"),
+    ("", "", "keep-sender end-copy end-receiver end-pull end-placeholder end-export"),
     ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints keep-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----
     ("", "", "probe close closed-service proxy-service proxy-endpoints traefik-probe traefik-probe-middleware traefik-close traefik-transport"),
@@ -124,7 +127,8 @@ CHECKS = {"database-is-complete": "Compare the databases", "node-has-joined": "J
 
 def activity_of(item: Item) -> Activity:
     """A step that is not listed here is shown with its id."""
-    if isinstance(item, (Confirm, Question)):
+    is_repeated = isinstance(item, Step) and item.name.startswith("placeholder-again:")  # like a check, it takes no line of a cutover
+    if isinstance(item, (Confirm, Question)) or is_repeated:
         return Activity()
     effect = effect_of(item)
     if effect in _BY_EFFECT:

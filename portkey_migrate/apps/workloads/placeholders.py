@@ -1,0 +1,224 @@
+"""Lets the scheduler and the kubelets answer for each Pod of an app before its downtime, which also makes the nodes pull its images."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import ClassVar
+
+from portkey_migrate.apps.images import image_ids, imported_images
+from portkey_migrate.apps.objects.copying import pins_images
+from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
+from portkey_migrate.apps.workloads.admission import reason_of, running_spec, starting_members, waits_for_device
+from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, Spec, label_of, placeholder_spec
+from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
+from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
+from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_template_labels
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, escape_key, unflatten, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
+from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.text import count
+from portkey_migrate.systems.kube import kube_of
+
+_LONGEST_PULL = 1800.0  # seconds
+#: Seconds for which a problem may last. The kubelet repeats a failed pull after ten, and another Pod may be about to free its node.
+_LASTING = 20.0
+_LOOK_AGAIN = 5.0  # seconds; an event does not change its Pod
+_LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
+_IMPORT = ["# push the image to a registry and name it in the workload,", "# or import the same archive on each node of Talos"]
+
+# ---- steps ----
+
+
+class _OfPlaceholder(Step):
+    name_format = "{kind}-{turn}:{side}/{workload}/{namespace}/{member}/{replica}"
+    side: Side
+    turn: str  # first or again
+    workload: str  # its kind
+    namespace: str
+    member: str
+    replica: int
+
+    def ref(self, context: Context) -> Ref:
+        return Ref(self.side, "Pod", self.namespace, f"{label_of(self.workload, self.member)}-{self.replica}")
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """The role of an earlier release lacks them, so `moves/readiness/permissions.py` names them as optional."""
+        return ()
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return context.get(ref) if attempted or self._is_allowed(context) else Observation(None)
+
+    def _is_allowed(self, context: Context) -> bool:
+        key, kube = f"may have placeholders:{self.side}/{self.namespace}", kube_of(context, self.side)
+        if key not in context.observations:
+            context.observations[key] = all(kube.can_i(verb=verb, kind="Pod", namespace=self.namespace)["allowed"] for verb in ("get", "delete"))
+        return bool(context.observations[key])
+
+
+class MakePlaceholder(_OfPlaceholder):
+    """Creates the placeholder of one Pod. A cluster that refuses only the placeholder is no obstacle: a dry run has tried the true Pod."""
+
+    kind = "placeholder"
+    is_deleted_soon = True
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+
+    def first_change(self, observed: Observation, context: Context) -> Change:
+        if observed.object is not None:  # of a rollback that another one has replaced
+            return Change(self.ref(context), {}, {})
+        pod, _ = self._admitted_pod(context)
+        return Change(self.ref(context), None, {MADE_BY_FIELD: context.key} if pod else None, pod)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.before is None and change.is_noop:
+            return warn(f"{self.workload} {self.member} is not tried on {CLUSTERS[self.side]}: {self._admitted_pod(context)[1]}")
+        return super().verify(change, context) if change.after is None else ok()
+
+    def _admitted_pod(self, context: Context) -> tuple[Fields, str]:
+        """The fields of the Pod, or else why there can be none."""
+        if not self._is_allowed(context):
+            return {}, "`migrate` may not get and delete Pods there. Apply the roles that `migrate roles` prints"
+        refusal = "it does not exist there"
+        for pod in self._candidates(context):
+            whole = unflatten({**pod, MADE_BY_FIELD: "dry-run"})
+            tried = kube_of(context, self.side).dry_run_pod(namespace=self.namespace, metadata=whole["metadata"], spec=whole["spec"])
+            if not (refusal := reason_of(tried)):
+                return self._without_preemption(pod, tried["spec"], context)
+        return {}, refusal
+
+    def _candidates(self, context: Context) -> Iterator[Fields]:
+        """The placeholder, and then one without init containers, whose changed requests a quota or a LimitRange can refuse."""
+        members = {
+            label_of(member.kind, member.name): member for member in starting_members(inventory_of(context)) if member.namespace == self.namespace
+        }
+        workloads = {label: found for label, member in members.items() if (found := context.get(member.ref(self.side)).object)}
+        own_labels = {label: pod_template_labels(members[label].kind, workload) for label, workload in workloads.items()}
+        if (label := label_of(self.workload, self.member)) not in workloads:
+            return
+        spec, claims = running_spec(members[label], workloads[label]), self._claims(workloads[label], context)
+        # One that restarts keeps its room, so that all Pods of the app have to fit together. The deadline frees that room after a kill.
+        restarts = "Never" if self.workload == "CronJob" or self.side == "source" else "OnFailure"
+        life = {"restartPolicy": restarts, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(2 * _LONGEST_PULL)}
+        for variant in (spec, {**spec, "initContainers": []}):
+            yield {_LABEL_FIELD: label, **placed({**placeholder_spec(variant, claims, own_labels), **life}, {})}
+
+    def _claims(self, workload: Spec, context: Context) -> list[str]:
+        """The claims that decide on its node. Naming a volume attaches it, so none is named that the other cluster uses, or only one Pod may."""
+        inventory, of_pod = inventory_of(context), claims_of_pods(self.workload, workload, self.replica + 1)[-1]
+        volumes = [*inventory.copied, *(volume for volume in inventory.reused if volume.disk)]
+        names = [volume.claim for volume in volumes if volume.namespace == self.namespace and volume.claim in of_pod]
+        return [name for name in names if not is_for_one_pod(context.get(Ref(self.side, "PersistentVolumeClaim", self.namespace, name)).object)]
+
+    def _without_preemption(self, pod: Fields, admitted: Spec, context: Context) -> tuple[Fields, str]:
+        """A Pod cannot state its own `preemptionPolicy`. It preempts only lower priorities, so it takes the lowest one that is in use."""
+        running = (other["spec"] for other in context.list(self.side, "Pod") if not is_finished(other))
+        lowest = min([admitted, *running], key=lambda spec: spec.get("priority") or 0)
+        if lowest is admitted or admitted.get("preemptionPolicy") == "Never":
+            return pod, ""
+        if name := lowest.get("priorityClassName"):
+            return {**pod, "spec.priorityClassName": name}, ""
+        return {}, "with the default PriorityClass, its placeholder could preempt other Pods"
+
+
+class PullImages(MakePlaceholder):
+    """Waits for a placeholder on K3s, whose nodes may have deleted the unused images. Nothing that it finds stops a rollback."""
+
+    kind = "pull-images"
+    timeout = 2 * _LONGEST_PULL
+    undoes_nothing = True
+
+    @property
+    def batch(self) -> str:
+        return self.kind
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)
+        if pod is None or _has_its_images(pod):
+            return super().verify(change, context)
+        if (problem := _problem_of(pod, change.ref, context)) or context.seconds_since(f"pulls of {context.key}") > _LONGEST_PULL:
+            return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not ended'}")
+        return _waiting(change.ref, f"K3s pulls the images of {self.workload} {self.member}")
+
+
+class EndPlaceholder(_OfPlaceholder):
+    """Deletes a placeholder."""
+
+    kind = "end-placeholder"
+    undoes_nothing = True
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return None
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok("there is none") if change.is_noop else super().verify(change, context)
+
+
+# ---- the answer ----
+
+
+@check(
+    real_case="test_ordinary_apps.py::test_talos_refuses_before_the_downtime",
+    when="moving",
+    timeout=_LONGEST_PULL,
+    sources="facts/kubernetes#placeholders",
+)
+def target_can_run_the_pods(context: Context) -> CheckResult:
+    """A placeholder for each Pod of the app gets a node of Talos, whose kubelet admits it and has its images."""
+    results = [
+        _answer(member, pod, context)
+        for member in starting_members(inventory_of(context))
+        for pod in context.list("target", "Pod", member.namespace)
+        if value_at(pod, _LABEL_FIELD) == label_of(member.kind, member.name)
+    ]
+    if not results:
+        return skip("the app has no placeholder", cluster="target")
+    problems = [result for result in results if result.verdict in ("block", "warn")]
+    worst = worst_of(problems, ok(f"Talos has the room and the images for {count(len(results), 'Pod')}", cluster="target"))
+    return next((result for result in results if result.verdict == "not-yet" and worst.passes), worst)
+
+
+def _answer(member: Member, pod: Spec, context: Context) -> CheckResult:
+    ref, name = Ref("target", "Pod", member.namespace, pod["metadata"]["name"]), f"{member.kind} {member.name}"
+    if _has_its_images(pod):
+        return _compare_imported(member, pod, context)
+    problem, since = _problem_of(pod, ref, context), f"problem of {pod['metadata']['uid']}"
+    if not problem:
+        context.observations.pop(since, None)
+        return _waiting(ref, f"{name} waits for {'its images' if pod['spec'].get('nodeName') else 'a node and its volumes'}")
+    is_about_the_node = not pod["spec"].get("nodeName") or problem.startswith("FailedMount")
+    if is_about_the_node and waits_for_device(context, running_spec(member, context.get(member.ref("target")).object)):
+        return warn(f"{name} cannot run on Talos before its device is there: {problem}", cluster="target")
+    if not is_refused(pod) and context.seconds_since(since) < _LASTING:
+        return _waiting(ref, f"{name}: {problem}")
+    if "Pull" in problem and imported_images(context, member.ref("source")):
+        return block(f"{name} runs an image that comes from no registry, and Talos lacks it: {problem}", _IMPORT, cluster="target")
+    fix = "give Talos what the Pod asks for, or change the workload"
+    return block(f"Talos cannot run a Pod of {name}: {problem}", fix, cluster="target")
+
+
+def _has_its_images(pod: Spec) -> bool:
+    return all(container["name"] in image_ids(pod) for container in pod["spec"]["containers"] if container.get("command") == COMMAND)
+
+
+def _problem_of(pod: Spec, ref: Ref, context: Context) -> str:
+    """What the cluster holds against a placeholder. That a container fails once it was created is intended."""
+    uncreated = [status for status in value_at(pod, "status.containerStatuses") or () if not status.get("imageID")]
+    problem = "; ".join(problems_of({"status": {**pod["status"], "containerStatuses": uncreated}}))
+    waited = context.seconds_since(f"start of {pod['metadata']['uid']}")
+    if not pod["spec"].get("nodeName") and not has_no_node(pod):  # a provisioner may be creating its volumes
+        return why_it_waits(context.systems[ref.system], ref) if waited > PATIENCE else ""
+    return problem or (pending_warning(context, ref, pod) if waited > _LOOK_AGAIN and not image_ids(pod) else "")
+
+
+def _compare_imported(member: Member, pod: Spec, context: Context) -> CheckResult:
+    """An image from no registry cannot be pinned, so its tag has to name the same image on both clusters."""
+    for container, on_k3s in imported_images(context, member.ref("source")).items() if pins_images(inventory_of(context)) else ():
+        if not (on_talos := image_ids(pod).get(container, on_k3s)).endswith(on_k3s):
+            what = f"the image of {member.label}/{container} comes from no registry, and Talos has another one of that name"
+            return block(f"{what}: {on_talos.rpartition('@')[2][:19]}, and not {on_k3s[:19]}", _IMPORT, cluster="both")
+    return ok()
+
+
+def _waiting(pod: Ref, why: str) -> CheckResult:
+    return not_yet(why, Ref(pod.system, "Pod", pod.namespace, ""), "placeholders", **{RETRY_AFTER: _LOOK_AGAIN})

@@ -1,0 +1,50 @@
+"""How long the Pods of an app take to end (facts/kubernetes#pods-that-end-slowly)."""
+
+from __future__ import annotations
+
+import re
+import signal
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+from typing import Any
+
+from portkey_migrate.apps.workloads.in_containers import run_in
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.results import END_IS_KNOWN, CheckResult
+from portkey_migrate.core.text import duration
+
+#: These programs get a signal only through a handler. Others can wait for it in a system call, which their status does not show.
+_NEEDS_A_HANDLER = re.compile(r"(ba|da|a)?sh|.*\.sh|python[\d.]*|sleep|tail")
+
+
+def grace_period(pod: Mapping[str, Any]) -> int:
+    return int(value_at(pod, "spec.terminationGracePeriodSeconds") or 0)
+
+
+def certain_delays(context: Context, pod: Mapping[str, Any]) -> Iterator[tuple[int, str]]:
+    """Each reason why a Pod of K3s will not end at once, after the seconds that it takes."""
+    for container in pod["spec"]["containers"]:
+        hook, name = value_at(container, "lifecycle.preStop"), container["name"]
+        sleeps = re.search(r"(?:^|-c )(?:\S*/)?sleep (\d+)", " ".join(value_at(hook, "exec.command") or ()))
+        if seconds := int(sleeps[1] if sleeps else value_at(hook, "sleep.seconds") or 0):
+            yield min(seconds, grace_period(pod)), f"the preStop hook of container {name} sleeps for {duration(seconds)}"
+        elif not hook and ignores_sigterm(run_in(context, pod, name, "cat", "/proc/1/status").stdout):
+            yield grace_period(pod), f"container {name} ignores SIGTERM, so it ends only after its grace period of {duration(grace_period(pod))}"
+
+
+def ignores_sigterm(status: str) -> bool:
+    """`status`: the file /proc/1/status of a container. The kernel drops a signal for which the first process has no handler."""
+    fields = dict(re.findall(r"^(\w+):\s*(.*)$", status, re.MULTILINE))
+    if not _NEEDS_A_HANDLER.fullmatch(fields.get("Name", "")) or "SigCgt" not in fields:
+        return False
+    return not int(fields["SigCgt"], 16) & 1 << (signal.SIGTERM - 1)
+
+
+def with_known_end(result: CheckResult, pods: Sequence[Mapping[str, Any]], context: Context, *, waits: bool) -> CheckResult:
+    """Adds to a wait for Pods when Kubernetes kills the last of them. `waits`: for a rollback, where giving up would only lengthen the downtime."""
+    ends = [datetime.fromisoformat(time) for pod in pods if (time := pod["metadata"].get("deletionTimestamp"))]
+    if not ends or max(ends) <= context.now():
+        return result
+    message = f"{result.message} (the grace period is over at {max(ends):%H:%M:%S} UTC)"
+    return result.changed(message=message, values={**result.values, END_IS_KNOWN: waits})

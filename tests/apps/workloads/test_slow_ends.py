@@ -1,0 +1,49 @@
+"""Pods that take long to end."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.data.downtime import stop_fits_the_limit
+from portkey_migrate.moves.engine.waiting import check_until
+from tests.support.fake_clock import FakeClock
+from tests.support.vaultwarden import NOW, clusters
+
+__all__ = ["clusters"]
+DEAF_SHELL = "Name:\tbash\nSigCgt:\t0000000000010002\n"
+
+
+@pytest.mark.parametrize(
+    ("grace", "hook", "status", "verdict"),
+    [
+        (30, None, DEAF_SHELL, "ok"),
+        (600, None, DEAF_SHELL, "block"),
+        (600, None, "Name:\tbash\nSigCgt:\t0000000000014002\n", "warn"),
+        (600, None, "Name:\ttini\nSigCgt:\t0000000000000000\n", "warn"),
+        (600, None, "", "warn"),
+        (600, {"exec": {"command": ["stop-server"]}}, DEAF_SHELL, "warn"),
+        (600, {"exec": {"command": ["sh", "-c", "sleep 300"]}}, "", "block"),
+        (600, {"sleep": {"seconds": 300}}, "", "block"),
+        (600, {"sleep": {"seconds": 5}}, "", "warn"),
+    ],
+)
+def test_long_grace_period_blocks_only_if_the_pod_is_known_to_use_it(clusters, grace, hook, status, verdict):
+    spec = {"terminationGracePeriodSeconds": grace, "containers": [{"name": "main", "lifecycle": {"preStop": hook}}]}
+    clusters.source.get("Pod", "vaultwarden-1")["spec"] |= spec
+    clusters.source.kubectl = lambda: "kubectl"
+    context = replace(clusters.context(), rollback_seconds=60.0, runner=lambda *_: CommandResult(0, status, ""))
+    assert stop_fits_the_limit(context).verdict == verdict
+
+
+@pytest.mark.parametrize(("ends_after", "verdict"), [(601, "ok"), (900, "not-yet")])
+def test_rollback_waits_for_the_grace_period_of_a_pod_and_not_for_ever(clusters, ends_after, verdict):
+    def watch(_kind, _namespace, _since, timeout):
+        clusters.clock.sleep(timeout)
+        if clusters.clock.at >= ends_after:
+            clusters.source.remove("Pod", "vaultwarden-1")
+
+    clusters.clock, clusters.source.watch = FakeClock(NOW), watch
+    clusters.source.get("Pod", "vaultwarden-1")["metadata"]["deletionTimestamp"] = (NOW + timedelta(seconds=600)).isoformat()
+    assert check_until(clusters.context(), "source-pods-have-ended").verdict == verdict

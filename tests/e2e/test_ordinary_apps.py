@@ -1,0 +1,231 @@
+"""Apps as public bug reports describe them. Each is stopped before its downtime with the true cause, or moves and returns without a loss."""
+
+import hashlib
+import io
+import json
+import re
+import tarfile
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+
+from tests.e2e import programs
+from tests.e2e.case import CASES
+from tests.e2e.site.network import COMPUTER, run
+from tests.e2e.site.waiting import wait_for
+
+
+def refusal(case, app):
+    """What `migrate` says when it refuses the move, before any downtime."""
+    output = case.migrate(f"advance app {app} --to protected -y", status=3)
+    assert case.downtimes() == []
+    assert "pm-placeholder" not in case.target.kubectl("get", "pods", "--all-namespaces")
+    return output.partition("✖ PKM-")[2].replace(" \\ ", " ")
+
+
+def move(case, app):
+    assert "is not tried" not in case.migrate(f"advance app {app} --to protected -y")
+    assert case.served_by(f"http://{app}.home.arpa/") == "cellar"
+
+
+def come_back(case, app):
+    case.migrate(f"rollback app {app} -y")
+    assert case.served_by(f"http://{app}.home.arpa/") == "attic"
+    assert case.faults() == []
+    assert all("pm-placeholder" not in cluster.kubectl("get", "pods", "--all-namespaces") for cluster in case.clusters)
+
+
+def automatic_rollback(case, app):
+    """What `migrate` says when it has rolled the move back."""
+    output = case.migrate(f"advance app {app} --to protected -y", status=6)
+    assert case.served_by(f"http://{app}.home.arpa/") == "attic"
+    return output.partition("✖ PKM-")[2].replace(" \\ ", " ")
+
+
+def offer(cluster, resource, amount):
+    """Gives the node a resource, as a device plugin does. The kubelet makes it allocatable."""
+    node = f"/api/v1/nodes/{cluster.machine.name}"
+    cluster.patch(f"{node}/status", {"status": {"capacity": {resource: amount}}})
+    wait_for(resource, lambda: cluster.get(node)["status"]["allocatable"].get(resource) == amount)
+
+
+def change_pods(cluster, app, **spec):
+    cluster.kubectl("patch", f"--namespace={app}", "deployment", app, "--patch", json.dumps({"spec": {"template": {"spec": spec}}}))
+
+
+def download(address, path, headers=None):
+    with closing(HTTPConnection(address, timeout=60)) as connection:
+        connection.request("GET", path, headers=headers or {})
+        response = connection.getresponse()
+        return response.headers, response.read()
+
+
+def import_image(case, cluster, author):
+    """Gives the node the image meter:1 with `ctr`. Each author makes it another image."""
+    files = {"oci-layout": b'{"imageLayoutVersion": "1.0.0"}'}
+
+    def read(path):
+        return download(f"{COMPUTER}:5000", f"/v2/home/web/{path}")[1]
+
+    def add(content):
+        digest = hashlib.sha256(content).hexdigest()
+        files[f"blobs/sha256/{digest}"] = content
+        return {"digest": f"sha256:{digest}", "size": len(content)}
+
+    image = json.loads(read("manifests/1"))
+    for layer in image["layers"]:
+        add(read(f"blobs/{layer['digest']}"))
+    image["config"] |= add(json.dumps(json.loads(read(f"blobs/{image['config']['digest']}")) | {"author": author}).encode())
+    name = {"mediaType": image["mediaType"], "annotations": {"io.containerd.image.name": "docker.io/library/meter:1"}}
+    files["index.json"] = json.dumps({"schemaVersion": 2, "manifests": [add(json.dumps(image).encode()) | name]}).encode()
+    with tarfile.open(case.home / "image.tar", "w") as archive:
+        for path, content in files.items():
+            entry = tarfile.TarInfo(path)
+            entry.size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
+    process = run("pgrep", "--full", f"^containerd --config {cluster.machine.folder}/").split()[0]
+    socket = Path("/proc", process, "root", "run/containerd/containerd.sock")
+    run("ctr", f"--address={socket}", "--namespace=k8s.io", "images", "import", "--no-unpack", case.home / "image.tar")
+
+
+def test_talos_refuses_before_the_downtime(case):
+    offer(case.source, "gpu.intel.com/i915", "1")
+    case.deploy("device-resource.yaml")
+    case.init()
+    assert re.search(r"target-can-run-the-pods: .* Deployment films: .* Insufficient gpu.intel.com/i915", refusal(case, "films"))
+
+    offer(case.target, "gpu.intel.com/i915", "1")
+    case.migrate("advance app films --to prepared -y")
+    change_pods(case.target, "films", securityContext={"runAsNonRoot": True})
+    assert "container web: CreateContainerConfigError: container has runAsNonRoot" in refusal(case, "films")
+    change_pods(case.target, "films", securityContext=None)
+    move(case, "films")
+    come_back(case, "films")
+
+
+def test_placeholders_fit_together_and_displace_nobody(case):
+    """The neighbour has the lowest priority, and one of the three seats that the app needs."""
+    for cluster in case.clusters:
+        offer(cluster, "home.arpa/seat", "3")
+    case.deploy("pair.yaml")
+    case.init()
+    case.target.kubectl("create", "namespace", "neighbour")
+    case.target.kubectl("create", "priorityclass", "spare", "--value=-10")
+    container = {"name": "web", "image": "ghcr.io/home/web:1", "resources": {"limits": {"home.arpa/seat": 1}}}
+    neighbour = {"metadata": {"name": "web"}, "spec": {"priorityClassName": "spare", "containers": [container]}}
+    wait_for("the neighbour", lambda: case.target.request("POST", "/api/v1/namespaces/neighbour/pods", neighbour).ok)
+    assert "Insufficient home.arpa/seat" in refusal(case, "pair")
+    assert "deletionTimestamp" not in case.target.get("/api/v1/namespaces/neighbour/pods/web")["metadata"]
+    case.target.kubectl("delete", "--namespace=neighbour", "pod/web", "priorityclass/spare")
+
+    case.migrate("advance app pair --to prepared -y")
+    change_pods(case.target, "pair", securityContext={"sysctls": [{"name": "net.ipv4.ip_forward", "value": "1"}]})
+    assert "SysctlForbidden" in refusal(case, "pair")
+    change_pods(case.target, "pair", securityContext=None, volumes=[{"name": "card", "hostPath": {"path": "/dev/no-card", "type": "Directory"}}])
+    assert "/dev/no-card is not a directory" in refusal(case, "pair")
+    change_pods(case.target, "pair", volumes=None)
+    move(case, "pair")
+    come_back(case, "pair")
+
+
+def test_image_that_was_imported_by_hand(case):
+    import_image(case, case.source, "owner")
+    case.deploy("image-imported-by-hand.yaml")
+    case.init()
+    assert "comes from no registry, and Talos lacks it" in refusal(case, "meter")
+    import_image(case, case.target, "somebody else")
+    assert "Talos has another one of that name" in refusal(case, "meter")
+    import_image(case, case.target, "owner")
+    move(case, "meter")
+    come_back(case, "meter")
+
+
+def test_app_that_waits_for_a_job(case):
+    case.deploy("init-waits-for-job.yaml")
+    case.init()
+    output = refusal(case, "tickets")
+    assert "awaited-jobs-are-on-target: Deployment tickets names Job tickets-schema" in output
+    case.target.kubectl(*re.search(r"-n tickets create job .* -- true", output)[0].split())
+    move(case, "tickets")
+    come_back(case, "tickets")
+
+
+def test_pod_that_ends_slowly(case):
+    """With a hook, nothing shows beforehand that it needs its whole grace period. Then the automatic rollback waits for it."""
+    case.deploy("slow-to-end.yaml")
+    case.init(world={"outage": "90s"})
+    assert re.search(r"stop-fits-the-limit: .* ignores SIGTERM, .* grace period of 2m", refusal(case, "world"))
+
+    case.stop_users()
+    change_pods(case.source, "world", containers=[{"name": "web", "lifecycle": {"preStop": {"exec": {"command": ["true"]}}}}])
+    case.source.kubectl("delete", "--namespace=world", "pods", "--all", "--grace-period=1")
+    case.start_users()
+    assert "the grace period is over at" in automatic_rollback(case, "world")
+    assert case.faults() == []
+
+
+def test_app_that_trusts_only_the_proxies_of_k3s(case):
+    """The search does not know a network with a mask, so that list is found only by the answer of Talos."""
+    case.deploy("trusted-proxy-in-volume.yaml")
+    case.init()
+    assert re.search(r"app-trusts-the-new-proxies: .* /data/proxies .* add 10.244.0.0/16", refusal(case, "hearth"))
+    proxies = case.source.volume_folder("hearth", "hearth") / "proxies"
+    proxies.write_text("10.42.0.0/16 10.244.0.0/16")
+    move(case, "hearth")
+    come_back(case, "hearth")
+
+    proxies.write_text("10.42.0.0/255.255.0.0")
+    output = automatic_rollback(case, "hearth")
+    assert "add 10.244.0.0/16 to its list of trusted proxies" in output
+    assert "look at the Pods" not in output
+
+
+def test_start_that_keeps_crashing_is_rolled_back_before_the_limit(case):
+    case.deploy("notes.yaml")
+    case.init()
+    case.migrate("advance app notes --to prepared -y")
+    crash = [{"op": "add", "path": "/spec/template/spec/containers/0/command", "value": ["false"]}]
+    case.target.kubectl("patch", "--namespace=notes", "deployment/notes", "--type=json", "--patch", json.dumps(crash))
+    output = automatic_rollback(case, "notes")
+    assert re.search(r"the app cannot start: .*ended with status 1", output)
+    assert " logs pod/" not in output
+    assert "BackOff" in case.target.kubectl(*re.search(r"-n notes events --for \S+", output)[0].split())
+    assert case.faults() == []
+
+
+def test_bot_never_polls_from_both_clusters(case):
+    case.site.set_addresses({"bot.home.arpa", "chat.home.arpa"}, case.source.machine.address)
+    case.deploy("one-poller-only.yaml", users={"http://bot.home.arpa/": "bot"})
+    case.init()
+    move(case, "bot")
+    come_back(case, "bot")
+    assert json.loads(download(case.source.machine.address, "/", {"Host": "chat.home.arpa"})[1]) == {"overlap": "no", "polled": "yes"}
+
+
+def test_chain_of_middlewares_in_another_namespace(case):
+    case.site.set_addresses({"books.home.arpa"}, case.source.machine.address)
+    case.deploy("middleware-chain-elsewhere.yaml", users={"http://books.home.arpa/": "books"})
+    case.init()
+    move(case, "books")
+    assert download(case.target.machine.address, "/", {"Host": "books.home.arpa"})[0]["X-Frame-Options"] == "DENY"
+    come_back(case, "books")
+
+
+def test_helm_upgrades_a_release_after_its_move(case):
+    def upgrade(cluster, says):
+        """Returns the password."""
+        options = ("--install", "--create-namespace", "--namespace=links", "--wait", f"--kubeconfig={cluster.kubeconfig}", f"--set=says={says}")
+        run(programs.find("helm"), "upgrade", "links", CASES / "links", *options)
+        return cluster.get("/api/v1/namespaces/links/secrets/links-key")["data"]["key"]
+
+    password = upgrade(case.source, "first")
+    case.start_users()
+    case.init()
+    move(case, "links")
+    assert case.faults() == []
+    case.stop_users()  # the upgrade restarts the app, and changes its answer
+    assert upgrade(case.target, "second") == password
+    wait_for("the new answer", lambda: b"second" in download(case.target.machine.address, "/", {"Host": "links.home.arpa"})[1])
+    upgrade(case.target, "first")
+    case.start_users()
+    come_back(case, "links")

@@ -133,6 +133,7 @@ def _empty(node: Node, machine: NodeInventory) -> list[Item]:
         return [Check("k3s-serves-nothing"), Check("everything-is-assigned"), Confirm(question, typed=True)]
     return [
         Confirm(f"{name} leaves K3s and becomes a Talos machine. Its Pods move to other nodes of K3s. Continue?"),
+        Check("no-data-ends-with-a-pod"),  # again, because the operator may answer much later
         Cordon("source", name),
         RestartPod("source", name),
         Drain("source", name),

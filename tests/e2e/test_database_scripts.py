@@ -152,7 +152,8 @@ def mariadb(site):
     ],
 )
 def test_every_database_of_postgres_is_counted(postgres, environment, login, user):
-    assert postgres.login(environment, *login) == {"user": user, "scope": "all", "owner": "postgres", "libraries": ""}
+    folder = str(postgres.folder / "data")
+    assert postgres.login(environment, *login) == {"user": user, "scope": "all", "owner": "postgres", "libraries": "", "folder": folder}
     assert postgres.rows(environment, *login) == POSTGRES_TABLES
 
 
@@ -166,7 +167,7 @@ def test_every_database_of_postgres_is_counted(postgres, environment, login, use
     ],
 )
 def test_every_database_of_mariadb_is_counted(mariadb, environment, user):
-    assert mariadb.login(environment) == {"user": user, "scope": "all"}
+    assert mariadb.login(environment) == {"user": user, "scope": "all", "folder": str(mariadb.folder / "data")}
     assert mariadb.rows(environment) == MARIADB_TABLES
 
 

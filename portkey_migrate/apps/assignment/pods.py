@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.assignment import Assignment, Place
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.core.cluster.context import Context
@@ -19,8 +19,14 @@ def apps_of_pod(context: Context, side: str, pod: Object) -> tuple[str, ...]:
     if carries_traffic(pod):
         return ()
     if side == "source":
-        return _assigned_apps(read_assignment(context), pod)
+        return place.apps if (place := _place_of(read_assignment(context), pod)) else ()
     return tuple(app for app in context.plan.apps if _runs_moved_app(context, app, pod))
+
+
+def is_unassigned(context: Context, pod: Object) -> bool:
+    """Whether a Pod of K3s runs a workload about which the plan says nothing."""
+    place = _place_of(read_assignment(context), pod)
+    return place is not None and place.assignment == "unassigned"
 
 
 def interrupted_apps(context: Context, side: str, node: str) -> list[str]:
@@ -29,14 +35,14 @@ def interrupted_apps(context: Context, side: str, node: str) -> list[str]:
     return [app for app in context.plan.apps if app in down]
 
 
-def _assigned_apps(assignment: Assignment, pod: Object) -> tuple[str, ...]:
+def _place_of(assignment: Assignment, pod: Object) -> Place | None:
     """A Pod that was created or deleted between two lists is found by its owner."""
     namespace, (kind, owner) = pod["metadata"]["namespace"], owner_of(pod)
     key = assignment.index.find(kind, namespace, owner) or assignment.index.find("Pod", namespace, pod["metadata"]["name"])
     if key is None:
-        return ()
+        return None
     workload = key if key in assignment.index.workloads else assignment.index.top(key)
-    return assignment.places[workload].apps if workload in assignment.index.workloads else ()
+    return assignment.places[workload] if workload in assignment.index.workloads else None
 
 
 def _runs_moved_app(context: Context, app: str, pod: Object) -> bool:

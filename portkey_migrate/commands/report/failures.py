@@ -18,6 +18,7 @@ from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, effect
 from portkey_migrate.core.errors import SAFE_UNCHANGED, MigrateError
 from portkey_migrate.core.model import API_VERSION
+from portkey_migrate.core.model.results import NEEDS_ACTION
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.to_undo import leftovers
 
@@ -49,7 +50,9 @@ def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
 def _after_rollback(failed: Mapping[str, Any], why: str, tz: tzinfo | None, *, others_down: bool) -> FailureSummary:
     subject, rows, now = failed["subject"], failed["rows"], failed["now"]
     downtime = ended_downtime(failed["transitions"], failed["transition"], subject.outage)
-    state = f"{subject.id} is {subject.state}.{'' if others_down else ' No action is needed now.'}"
+    results = (row.result for row in rows if row.transition == failed["transition"].id and row.result is not None)
+    actions = "".join(f" {result.values[NEEDS_ACTION]}" for result in results if NEEDS_ACTION in result.values)
+    state = f"{subject.id} is {subject.state}.{actions if actions or others_down else ' No action is needed now.'}"
     return FailureSummary(
         f"{rolled_back(subject.id, rows, failed['transition'], now, tz)}{downtime}", why, " ".join([state, *(f"{one}." for one in leftovers(rows))])
     )

@@ -21,6 +21,8 @@ EXPECTED_DOWNTIME = "expected_downtime"
 PROGRESS = "progress"
 #: A value of a result that is not final yet: what it waits for has a deadline that lies ahead, so its own time-out has not begun.
 END_IS_KNOWN = "end_is_known"
+#: A value of a result in a rollback: what the operator has to do, although the rollback has ended.
+NEEDS_ACTION = "needs_action"
 
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 #: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.

@@ -287,6 +287,7 @@ KindName = Annotated[
     str, AfterValidator(_matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as PodMonitor.monitoring.coreos.com"))
 ]
 NfsFolder = Annotated[str, AfterValidator(_matches(r"\S+:/.*", "should be SERVER:/PATH"))]
+PodFolder = Annotated[str, AfterValidator(_matches(r"[-a-z0-9]+/[-.a-z0-9]+:/.*", "should be NAMESPACE/WORKLOAD:/PATH"))]
 
 
 class LeaveBehindEntry(Entry):
@@ -300,6 +301,7 @@ class LeaveBehindEntry(Entry):
     nfs: list[NfsFolder] = Field(default_factory=list, description="Folders that a machine serves with NFS, each as SERVER:/PATH.")
     ceph: list[Name] = Field(default_factory=list, description="Namespaces in which Rook runs the OSDs and monitors of Ceph.")
     objects: list[ObjectName] = Field(default_factory=list, description="Workloads, routes and other objects, each as KIND/NAMESPACE/NAME.")
+    pod_files: list[PodFolder] = Field(default_factory=list, description="Files that may end with their Pod, each as NAMESPACE/WORKLOAD:/PATH.")
 
 
 ImageName = Annotated[

@@ -160,7 +160,10 @@ class _Loader:
             relay_image=migration.relay_image,
             connection_wait=migration.connection_wait,
             copy_kinds=tuple(migration.copy_kinds),
-            leave_behind={key: tuple(names) for key, names in migration.leave_behind.model_dump(by_alias=True).items() if names},
+            leave_behind={
+                key: tuple(names) for key, names in migration.leave_behind.model_dump(by_alias=True, exclude={"pod_files"}).items() if names
+            },
+            pod_files_left_behind=tuple(entry.rstrip("/") for entry in migration.leave_behind.pod_files),
         )
 
     def _with_strategy(self, node: Node, apps: Collection[str]) -> Node:

@@ -12,13 +12,14 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Database
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
-from portkey_migrate.data.databases.servers import databases_of, place_of, pod_of
+from portkey_migrate.data.databases.servers import DUMP, databases_of, place_of, pod_of
 
 COUNTED = "rows-are-counted"
 _COLD_TIMEOUT = 300.0  # seconds; a server that has just started reads all tables from its disk
+_PATIENCE = 30.0  # seconds for which a rollback waits for a count; less than the limit of that check, so that the rollback ends
 _SHOWN = 5  # names in a message
 _USUAL = 0.99  # part of its rows that a table has at least after a normal start
 
@@ -28,11 +29,21 @@ def count_rows(context: Context, side: str, **limits: float) -> dict[str, int]:
     rows = {
         f"{database.member}/{database.container} {table}": rows
         for database in inventory_of(context).databases
+        if side == "target" or not _is_left_behind(context, database)
         for table, rows in databases_of(context).rows(place_of(context, side, database.member, database.container), **limits).items()
     }
     for what, one in context.app.count.items() if context.app is not None else ():
         rows[what] = databases_of(context).lines(pod_of(context, side, one.member), file=one.file, text=one.text, **limits)
     return rows
+
+
+def _is_left_behind(context: Context, database: Database) -> bool:
+    """Whether the plan lets the data folder of a server end with its Pod. Then no row has to arrive."""
+    workload, entries = f"{database.namespace}/{database.member.rpartition('/')[2]}:", context.plan.pod_files_left_behind
+    if not any(entry.startswith(workload) for entry in entries):
+        return False
+    folder = databases_of(context).login(place_of(context, "source", database.member, database.container)).get("folder")
+    return f"{workload}{folder}" in entries
 
 
 @check(
@@ -76,7 +87,7 @@ def rows_are_counted(context: Context) -> CheckResult:
     except (Unreachable, Blocked) as error:
         return not_yet(_with_reason(error), waits_for="the database to answer", cluster="source")
     if not rows:
-        return warn("no database of the app has a table, so nothing shows that its data arrives", value=0, rows={}, cluster="source")
+        return warn("no database that moves has a table, so nothing shows that its data arrives", value=0, rows={}, cluster="source")
     named = context.app.count if context.app is not None else {}
     if missing := [f"{one.file} of {one.member} has no line with {one.text}" for what, one in named.items() if not rows[what]]:
         return block("; ".join(missing), "correct `count` in phases/apps.yaml", cluster="source")
@@ -90,14 +101,38 @@ def database_is_complete(context: Context) -> CheckResult:
 
     Applications delete some rows when they start, for example old sessions. So only a warning names a few tables that have fewer rows.
     """
+    return _compare_rows(context, "target")
+
+
+@check(
+    blocks=False,
+    real_case="test_pod_files.py::test_rollback_names_the_dump_if_k3s_has_lost_rows",
+    reads=("source",),
+    sources="facts/databases#empty-volume",
+)
+def source_has_its_rows(context: Context) -> CheckResult:
+    """After a move whose rows have not arrived on the target, the source still has them."""
+    arrived = context.results.get("database-is-complete")
+    if COUNTED not in context.results or (arrived is not None and arrived.passes):
+        return skip("there is no current count to compare with", cluster="source")
+    result = _compare_rows(context, "source")
+    if result.passes or (result.verdict == "not-yet" and context.seconds_since("the count on K3s") < _PATIENCE):
+        return result
+    what = result.message if result.verdict == "block" else f"the rows on the source were not counted: {result.message}"
+    dumps = [f"{context.plan.database_dumps}/{change.ref.name}" for change in context.changes.values() if change.ref.kind == DUMP]
+    remedy = f"restore them from {listed(dumps)}, which lacks what was written after it (docs/recovery.md)" if dumps else "restore a backup"
+    return warn(f"{what}. If rows are missing, {remedy}", cluster="source", **{NEEDS_ACTION: f"Warning: {what}. If rows are missing, {remedy}."})
+
+
+def _compare_rows(context: Context, side: str) -> CheckResult:
     recorded = context.results.get(COUNTED)
     if recorded is None or "rows" not in recorded.values:
-        return unknown("the rows on the source were not counted", cluster="target")
+        return unknown("the rows on the source were not counted", cluster=side)
     before: dict[str, int] = dict(recorded.values["rows"])
     try:
-        now = as_counted(count_rows(context, "target", timeout=_COLD_TIMEOUT), before)
+        now = as_counted(count_rows(context, side, timeout=_COLD_TIMEOUT), before)
     except (Unreachable, Blocked) as error:
-        return not_yet(_with_reason(error), waits_for="the database to answer", cluster="target")
+        return not_yet(_with_reason(error), waits_for="the database to answer", cluster=side)
     fewer = [table for table, rows in before.items() if now.get(table, -1) < rows]
     named = context.app.count if context.app is not None else {}
     lost = [table for table in fewer if table not in now or table in named]
@@ -107,10 +142,10 @@ def database_is_complete(context: Context) -> CheckResult:
         most_rows_are_gone = sum(min(now.get(table, 0), before[table]) for table in filled) * 2 < sum(before[table] for table in filled)
         if most_rows_are_gone or len(smaller) * 2 > len(filled):  # it probably runs with another, newly created database
             lost = list(dict.fromkeys([*lost, *smaller]))
-    values: dict[str, Any] = {"value": sum(now.values()), "threshold": sum(before.values()), "cluster": "target"}
+    values: dict[str, Any] = {"value": sum(now.values()), "threshold": sum(before.values()), "cluster": side}
     differences = [f"{table}: {now.get(table, 'none')} of {before[table]}" for table in lost or fewer]
     if lost:
-        return block(f"the data on the target is not complete: {listed(differences, _SHOWN)}", **values)
+        return block(f"the data on the {side} is not complete: {listed(differences, _SHOWN)}", **values)
     if fewer:
         return warn(f"these have fewer rows than they had on the source: {listed(differences, _SHOWN)}", **values)
     tables = [table for table in before if table not in named]

@@ -90,7 +90,7 @@ class Databases(System):
             with os.fdopen(os.open(unfinished, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as file:
                 result = self._run(self._script(where, "dump"), _DUMP_TIMEOUT, stdout=file)
                 if result.code or not any(line.startswith(END_MARKS[where["engine"]]) for line in _last_lines(file)):
-                    raise SendRefused(0, "Dump", f"{dump.name}: {_problem(result.stderr) if result.code else 'the dump has no end mark'}")
+                    raise SendRefused(0, "Dump", f"{dump.name}: {problem_in(result.stderr) if result.code else 'the dump has no end mark'}")
                 sync_file(file.fileno())
             unfinished.rename(dump)
         finally:
@@ -114,7 +114,7 @@ class Databases(System):
         failure = why_it_failed(system.read(pod).object) if result.code else ""
         self._remove(pod, part(token, "end"))
         if result.code or result.stdout.split()[-1:] != ["restored"]:
-            why = f"its Pod {failure.rstrip('.')}" if failure else _problem(result.stderr)
+            why = f"its Pod {failure.rstrip('.')}" if failure else problem_in(result.stderr)
             raise SendRefused(0, "Restore", f"{dump.name} cannot be restored: {why}. {_WITHOUT_TRIAL}")
 
     def _remove(self, pod: Ref, token: str) -> None:
@@ -129,7 +129,7 @@ class Databases(System):
             return {table: int(rows) for table, rows in (line.rsplit("|", 1) for line in lines)}
 
     def login(self, where: Mapping[str, Any]) -> dict[str, str]:
-        """The `user` that the server accepts, and whether it reads `all` databases or only its `own` (`scope`)."""
+        """The `user` that the server accepts, whether it reads `all` databases or only its `own` (`scope`), and maybe the data `folder`."""
         lines = self._query(where, "describe", _QUERY_TIMEOUT)
         answer = dict(line.partition("|")[::2] for line in lines)
         if not answer.keys() >= {"user", "scope"}:
@@ -140,13 +140,13 @@ class Databases(System):
         """How many lines of a file contain a text. `where`: see `pod_of`."""
         result = self._run(self._words(where, "grep", "-cF", "-e", text, file), timeout)
         if not result.stdout.strip().isdigit():  # the exit status is also 1 if no line contains it
-            raise Unreachable(f"{file} in {where['pod']} cannot be read", why=_problem(result.stderr), answered=True)
+            raise Unreachable(f"{file} in {where['pod']} cannot be read", why=problem_in(result.stderr), answered=True)
         return int(result.stdout)
 
     def _query(self, where: Mapping[str, Any], action: Action, timeout: float) -> Sequence[str]:
         result = self._run(self._script(where, action), timeout)
         if result.code:
-            raise Unreachable(f"the database in {where['pod']} does not answer", why=_problem(result.stderr), answered=True)
+            raise Unreachable(f"the database in {where['pod']} does not answer", why=problem_in(result.stderr), answered=True)
         return [line.replace("\t", "|") for line in result.stdout.split("\n") if line.strip()]
 
     def _script(self, where: Mapping[str, Any], action: Action) -> Sequence[str]:
@@ -173,7 +173,7 @@ def _last_lines(file: IO[bytes]) -> list[str]:
     return file.read().decode(errors="replace").rstrip().splitlines()[-3:]
 
 
-def _problem(stderr: str) -> str:
+def problem_in(stderr: str) -> str:
     """The message of the program. The last line is that of `kubectl`, which only has the exit status."""
     lines = [line.strip() for line in stderr.splitlines() if line.strip()]
     own = [line for line in lines if not line.startswith("command terminated with exit code")] or lines or ["no message"]

@@ -23,7 +23,9 @@ from portkey_migrate.lab.world import Simulation
 
 
 def act(world: Simulation, cluster: str, pod: Object, container: Object, action: str) -> Result:
-    """The result of an action of `volumes/database_scripts`."""
+    """The result of an action of `data/databases/database_scripts` or `data/pod_files`."""
+    if action == "list_files":  # the containers of the lab write only to their volumes
+        return {"stdout": "listed\n"}
     if action == "restore":
         return {"stdout": "restored\n", "takes": world.latency("dump")}
     is_postgres = "postgres" in container["image"]

@@ -40,6 +40,7 @@ _OF_STORAGE = ("PersistentVolume", "StorageClass", "VolumeAttachment", "Job")
 _OF_DRAINED_NODES = ("Node", "Pod", "PodDisruptionBudget", "PersistentVolume", "Deployment", "StatefulSet", "DaemonSet", "CronJob")
 _OF_K3S_SERVERS = ("Ingress", "EndpointSlice", "Service", "PersistentVolumeClaim")
 _SCALED = ("Deployment", "StatefulSet")
+_NOT_MEASURED = "data that would end with a Pod is not found"
 APPLY_ROLES = "apply the roles that `migrate roles` prints"
 
 
@@ -144,6 +145,7 @@ def needed_for(context: Context, calls: Iterable[PlannedCall]) -> Iterator[Permi
 def _read_for_node(context: Context) -> Iterator[Permission]:
     for side in context.sides:
         yield from (Permission("list", side, kind) for kind in _OF_DRAINED_NODES)
+        yield Permission("create", side, "Pod", "", "exec", _NOT_MEASURED)
     yield from (Permission("list", "source", kind) for kind in _OF_K3S_SERVERS)
 
 
@@ -190,8 +192,8 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if not inventory.has_namespace_fence:
             yield from (Permission("list", "source", kind, namespace) for kind in TEMPLATES)
             yield Permission("list", "target", "ResourceQuota", namespace)
-        if is_counted:
-            yield from (Permission("create", side, "Pod", namespace, "exec") for side in SIDES)  # counts rows and saves a dump
+        # Counts rows, saves a dump and lists files. The role of an earlier release has it only for the first two.
+        yield from (Permission("create", side, "Pod", namespace, "exec", "" if is_counted else _NOT_MEASURED) for side in SIDES)
         if inventory.volumes:
             kinds = ("PersistentVolumeClaim", "ReplicationSource")
             yield from (Permission("list", side, kind, namespace) for side in SIDES for kind in kinds)

@@ -61,12 +61,13 @@ def _begin(task: Task, inventory: None) -> Recipe:
     machines = ("talos-secrets-fit", "disk-for-talos-is-certain", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room")
     return {
         "done": [
-            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", *before, *machines)),
+            *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", *before, *machines)),
             *downloads(task),
             Check("names-lead-to-talos"),
             Check("downtime-is-within-limit"),
             Confirm(question, typed=True),
             Check("plan-can-finish"),  # again, because the operator may answer much later
+            Check("no-data-ends-with-a-pod"),
         ]
     }
 

@@ -40,6 +40,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
                 f"To go back later: `migrate rollback app {app.name}`.{traffic.note}{arrival.note_on_tags(inventory)} Continue?"
             ),
             Check("objects-are-as-prepared"),
+            Check("no-data-ends-with-a-pod"),
             *traffic.hand_over(),
             *addresses.to_target(inventory),
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),

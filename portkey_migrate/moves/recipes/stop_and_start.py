@@ -61,6 +61,12 @@ def count_and_dump(app: App, inventory: AppInventory) -> list[Item]:
     ]
 
 
+def _count_again(app: App, inventory: AppInventory) -> list[Item]:
+    """For a rollback, when users are served again. Only a move that has stopped the app can have lost rows."""
+    stops = scale("source", inventory, up=False)
+    return [Check("source-has-its-rows", follows=stops[0].name)] if stops and (inventory.databases or app.count) else []
+
+
 def try_dumps(inventory: AppInventory) -> list[TryDump]:
     return [TryDump(database.namespace, database.member, database.container) for database in inventory.databases if database.has_trial]
 
@@ -112,6 +118,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             # Again, because the operator may answer much later.
             *platforms.check_paused(source, target),
             Check("objects-are-as-prepared"),
+            Check("no-data-ends-with-a-pod"),
             *arrival.compare_images(inventory),
             *([Check("rows-are-counted")] if is_counted else []),
             *volumes.check_downtime(inventory),
@@ -189,6 +196,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *traffic.switch_back(),
             *addresses.to_source(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
+            *_count_again(app, inventory),
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),

@@ -38,6 +38,7 @@ DRAIN = (
     "drained-pods-come-back",
     "k3s-keeps-quorum",
     "longhorn-volumes-are-redundant",
+    "no-data-ends-with-a-pod",
     "no-name-ends-with-k3s",
     "plan-can-finish",
     "pods-fit-on-other-nodes",

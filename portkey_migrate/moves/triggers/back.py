@@ -9,9 +9,10 @@ from typing import ClassVar, NoReturn
 
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, MigrateError, Refused
-from portkey_migrate.core.model.results import worst_of
+from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
+from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_with_a_pod
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry, stored_items
@@ -86,6 +87,23 @@ class _Back(Model):
             self.execution.say({"event": "note", "text": f"Warning: {result.message}"})
         return results[0].message
 
+    def refuse_loss_of_pod_files(self, context: Context) -> None:
+        """Only data that was found refuses a rollback, and the plan can leave that behind. The rest is said before the question."""
+        if "target" not in context.identity or (context.inventory is None and context.node is None):
+            return
+        if outages.is_down(self.subjects.journal.transitions(self.subject.id)):  # the Pods are new, and their users wait
+            return
+        try:
+            result = look_into_pods(context, "target")
+        except Unreachable as error:
+            self.execution.say({"event": "note", "text": f"Warning: the files in the Pods on Talos were not measured: {error.what}"})
+            return
+        if not result.passes:
+            id_, hint = no_data_ends_with_a_pod.id, f"migrate rollback {self.subject.id} (after that fix)"
+            raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
+        if FOR_THE_QUESTION in result.values:
+            self.execution.say({"event": "note", "text": result.values[FOR_THE_QUESTION]})
+
     def report_left_out(self) -> None:
         if self.left_out:
             self.execution.say({"event": "note", "text": f"Not checked for the rollback of {self.subject.id}: {', '.join(self.left_out)}"})
@@ -156,6 +174,15 @@ class Rollback(_Back):
                 self.keep_refusal(partial(self._require_check, "git-does-not-deploy-the-app", self.dest))
         for id_ in ids:
             self.keep_refusal(partial(self._require_check, id_))
+        if self._ends_pods_with_users():
+            self.keep_refusal(partial(self.refuse_loss_of_pod_files, self._context))
+
+    def _ends_pods_with_users(self) -> bool:
+        """If everything has moved at once, the first machine that leaves Talos begins the downtime of all apps."""
+        if not kinds.by_name(self.subject.kind).changes_machines:
+            return self.subjects.switchover_attempted(self.subject) and not self.method.outage_task
+        plan = self.subjects.plan
+        return all(self.subjects.reached(f"node/{name}", "joined") for name in (plan.nodes if plan.all_at_once else [self.subject.name]))
 
     def _require_check(self, id_: str, to: str = "") -> None:
         """Refuses a rollback if this check of it does not pass. `to`: the state that the command has to name."""
@@ -254,7 +281,10 @@ class Waive(_Back):
             self.every_step_has_an_undo()
             _refuse_while_needed(self.subjects, self.subject, talos_is_off=self.waiver.talos_is_off)
         if self.subjects.switchover_attempted(self.subject):
-            self.refuse_obstacles(self.needs.context, serves=not (self.waiver.talos_is_off or self.needs.is_rolling_back()))
+            serves = not (self.waiver.talos_is_off or self.needs.is_rolling_back())
+            self.refuse_obstacles(self.needs.context, serves=serves)
+            if serves:
+                self.refuse_loss_of_pod_files(self.needs.context)
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
         rows, first = super().rows()

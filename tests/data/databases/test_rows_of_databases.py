@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from portkey_migrate.core.model import CountedLines, Database
-from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.model import Change, CountedLines, Database, Ref
+from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, ok
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.vaultwarden import NAME, Clusters, pod
 
@@ -65,6 +65,17 @@ def test_only_lost_data_ends_the_move(clusters: Clusters, difference: dict[str, 
     rows = {table: number for table, number in {**BEFORE, **difference}.items() if number is not None}
     result = compare(clusters, rows, lines)
     assert (result.verdict, result.message[: len(message)]) == (verdict, message)
+
+
+@pytest.mark.parametrize(("rows", "has_arrived", "verdict"), [(900, False, "ok"), (0, False, "warn"), (0, True, "skip")])
+def test_rollback_counts_on_k3s_if_the_rows_have_not_arrived(clusters, rows, has_arrived, verdict):
+    clusters.inventory = replace(clusters.inventory, databases=(Database(NAME, NAME, "db", "postgres"),))
+    context = clusters.context()
+    context.systems = {**context.systems, "databases": Databases({"post": rows}, 0)}
+    context.changes = {"dump": Change(Ref("databases", "Dump", "", "before.sql"), None, {})}
+    context.results = {"rows-are-counted": ok("", rows={f"{PLACE} post": 900}), **({"database-is-complete": ok()} if has_arrived else {})}
+    result = check_by_id("source-has-its-rows").run(context)
+    assert (result.verdict, "before.sql" in result.values.get(NEEDS_ACTION, "")) == (verdict, verdict == "warn")
 
 
 def test_count_of_an_earlier_release_has_no_names_of_databases(clusters):

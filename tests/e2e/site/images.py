@@ -229,7 +229,14 @@ def _cilium_image(_name):
     return _manifest([_debian(), layer.store()], ["GOGC=300"])
 
 
+def _image_with_volume(_name):
+    layer = Layer()
+    layer.add("srv/data/example.db", b"of the image\n")
+    return _manifest([_busybox(), layer.store()], Volumes={"/srv/data": {}})
+
+
 RECIPES = {
+    "declares-volume": _image_with_volume,
     "argocd": _argocd_image,
     "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
     "busybox": lambda _name: _manifest([_busybox()], Cmd=["sh"]),

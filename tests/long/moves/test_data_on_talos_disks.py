@@ -3,6 +3,8 @@
 import pytest
 
 from portkey_migrate.commands.session.session import Prompter
+from portkey_migrate.core.model.results import block
+from portkey_migrate.moves.triggers import back
 from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
@@ -52,3 +54,13 @@ def test_disk_without_a_volume_is_destroyed(tmp_path):
         shown = succeeds(operator, "rollback node metal2 -y")
         assert "the Talos disk of metal2 has no volume" in shown
         assert TALOS_DISK not in shown
+
+
+def test_data_in_a_pod_refuses_the_rollback_of_its_node(tmp_path, monkeypatch):
+    """The containers of the lab have no files, so the finding is given."""
+    monkeypatch.setattr(back, "look_into_pods", lambda context, side: block(f"data on {side}/{context.node.name}"))
+    with lab_operator(tmp_path, "portkey-start") as operator:
+        create_cluster(operator)
+        refused = operator.run_command("rollback", "node", "metal2", "-y")
+        assert (refused.code, operator.states()["node/metal2"]) == (3, "joined"), refused
+        assert "no-data-ends-with-a-pod: data on target/metal2" in refused.err

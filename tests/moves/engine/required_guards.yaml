@@ -6,7 +6,7 @@ app:
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer app-is-as-planned app-is-not-on-the-target app-keeps-no-data
     backup-is-fresh backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clusters-are-different
     csi-secrets-are-there databases-can-be-read dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app flux-can-take-over folders-have-no-other-writers
-    gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume permissions-suffice
+    gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume permissions-suffice
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
@@ -16,7 +16,7 @@ app:
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
-    folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume
+    folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
@@ -25,7 +25,7 @@ app:
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
-    folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain nothing-else-mounts-the-volume
+    folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
@@ -68,7 +68,7 @@ node:
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
     disk-for-talos-is-certain drained-pods-come-back etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum
     k3s-service-can-be-controlled machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice plan-can-finish
-    longhorn-volumes-are-redundant no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
+    longhorn-volumes-are-redundant no-data-ends-with-a-pod no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
     pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists
     talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free vm-is-the-machine vm-snapshot-exists
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer

@@ -7,7 +7,7 @@ import re
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 
 _CLUSTER_PROGRAMS = ("argocd", "ceph", "helm", "kubectl", "migrate", "pveum", "pvesh", "qm", "rbd", "talosctl")
-_PROGRAMS = frozenset((*_CLUSTER_PROGRAMS, "$EDITOR", "chmod", "git", "kill", "mkdir", "pip", "pipx", "rm", "sh", "ssh", "sudo", "uv"))
+_PROGRAMS = frozenset((*_CLUSTER_PROGRAMS, "$EDITOR", "chmod", "echo", "git", "kill", "mkdir", "pip", "pipx", "rm", "sh", "ssh", "sudo", "uv"))
 
 
 def blocks(line: str, label: str, before: str = "") -> list[Block]:

@@ -8,7 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from importlib.resources import files
+from importlib.resources.abc import Traversable
 from typing import Literal
+
+from portkey_migrate.core.text import shell_line
 
 Action = Literal["describe", "count", "dump", "restore"]
 
@@ -21,5 +24,14 @@ END_MARKS = {
 
 def command(engine: str, action: Action, *arguments: str) -> Sequence[str]:
     """The words that run an action. The arguments reach it as arguments, never as a part of the script."""
-    script = "\n".join(files(__name__).joinpath(name).read_text() for name in ("common.sh", f"{engine}.sh"))
+    script = "\n".join(file.read_text() for file in _files_of(engine))
     return ["sh", "-c", f'{script}\n"$@"', "sh", action, *arguments]
+
+
+def typed_command(engine: str, action: Action, *arguments: str) -> str:
+    """The same command on one line, for the operator's shell, which reads the script from the installed files."""
+    return f"""sh -c "$(cat {shell_line(_files_of(engine))})"'; "$@"' {shell_line(["sh", action, *arguments])}"""
+
+
+def _files_of(engine: str) -> list[Traversable]:
+    return [files(__name__).joinpath(name) for name in ("common.sh", f"{engine}.sh")]

@@ -17,6 +17,9 @@ read_plan() {
 # Keeps the server's answer to the first login, which is the most likely one.
 refused() { refusal=${refusal:-$1}; return 1; }
 
+# Prints the data folder $1 without its links. A server need not tell it to each user.
+say_folder() { if [ -n "$1" ] && cd "$1" 2>/dev/null; then printf 'folder|%s\n' "$(pwd -P)"; fi; }
+
 fail() { printf '%s\n' "$1" >&2; exit 1; }
 
 # Saves the standard input as dump.sql in an empty folder. `kubectl exec` can lose its end, so the size must be $1.

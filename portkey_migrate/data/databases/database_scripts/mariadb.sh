@@ -29,6 +29,7 @@ describe() {
     login "$@"
     if query --execute 'SELECT 1 FROM mysql.user LIMIT 1' >/dev/null 2>&1; then scope=all; else scope=own; fi
     printf 'user|%s\nscope|%s\n' "$user" "$scope"
+    say_folder "$(query --execute 'SELECT @@datadir')"
 }
 
 # Tables in memory are empty after a restart.

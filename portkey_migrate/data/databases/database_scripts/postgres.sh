@@ -31,6 +31,7 @@ login() {
 describe() {
     login "$@"
     printf 'user|%s\nscope|%s\n' "$PGUSER" "$scope"
+    say_folder "$(query --command "SELECT setting FROM pg_settings WHERE name = 'data_directory'")"
     query --command "SELECT 'owner|' || rolname FROM pg_roles WHERE oid = 10
         UNION ALL SELECT 'libraries|' || setting FROM pg_settings WHERE name = 'shared_preload_libraries'"
 }

@@ -1,0 +1,1 @@
+"""Files that end with their Pod, because no persistent volume has them: what a container has written, and whether that is data."""

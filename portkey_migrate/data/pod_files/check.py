@@ -1,0 +1,182 @@
+"""Refuses to end a Pod that has data outside of its persistent volumes, until the plan leaves that data behind."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from posixpath import basename, dirname
+from typing import Any, NamedTuple
+
+from portkey_migrate.apps.assignment.pods import apps_of_pod, is_unassigned
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn
+from portkey_migrate.core.sizes import MIB, mebibytes
+from portkey_migrate.core.text import count, listed, shell_line
+from portkey_migrate.data.databases import database_scripts
+from portkey_migrate.data.databases.servers import databases_of, engine_of
+from portkey_migrate.data.pod_files import rules
+from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, containers_of, is_within
+
+_SHOWN = 6
+_ENGINE_BY_FILE = {"PG_VERSION": "postgres", "ibdata1": "mariadb"}
+
+
+class Finding(NamedTuple):
+    """A folder whose files end with a Pod."""
+
+    container: Container
+    path: str
+    size: int  # bytes; 0: not measured
+    is_data: bool
+    dump: str = ""  # for the data folder of a database server: the command that dumps it
+
+    @property
+    def entry(self) -> str:
+        """Its name in the plan."""
+        return f"{self.container.namespace}/{self.container.workload}:{self.path}"
+
+    def __str__(self) -> str:
+        size = mebibytes(self.size) if self.size >= MIB else f"{self.size:,} bytes" if self.size else "size unknown"
+        size += f": {self.container.problem}" if self.is_data and self.container.problem else ""
+        return f"{'the data folder of the database ' if self.dump else ''}{self.entry} ({self.container.mount_of(self.path).kind}, {size})"
+
+
+@check(
+    real_case="test_pod_files.py::test_records_in_an_empty_dir_stop_a_move_and_a_rollback",
+    reads=("source",),
+    sources="facts/kubernetes#files-that-end-with-a-pod",
+)
+def no_data_ends_with_a_pod(context: Context) -> CheckResult:
+    """No Pod that has to end has data in an emptyDir, a volume of its image or its container, except what the plan leaves behind."""
+    return look_into_pods(context, "source")
+
+
+def look_into_pods(context: Context, side: str) -> CheckResult:
+    """The result of that check on one cluster. A rollback ends the Pods of the target."""
+    containers = [container for pod in _ending_pods(context, side) for container in containers_of(context, side, pod)]
+    context.in_parallel([partial(container.read, context, rules.SKIPPED) for container in containers if not container.problem])
+    findings = [finding for container in containers for finding in _findings(context, container)]
+    left = [finding for finding in findings if _is_left_behind(context, finding)]
+    # Two containers of a Pod can mount one volume. Each replica has its own files.
+    data = {(finding.container.pod_name, finding.entry): finding for finding in findings if finding.is_data and finding not in left}
+    if data:
+        what = f"this data is in no persistent volume, and would end with its Pod: {_named(data.values())}"
+        return block(what, _fix(context, [*data.values()]), value=len(data), threshold=0, cluster=side)
+    notes = {
+        "these files end with their Pod": _named(finding for finding in findings if finding not in left),
+        "not measured, and lost if outside of persistent volumes": _named(_unmeasured(context, containers)),
+    }
+    has_doubts = any(notes.values())
+    sentences = [f"{title}: {names}" for title, names in {**notes, "the plan leaves behind": _named(left)}.items() if names]
+    if not sentences:
+        return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)
+    values: dict[str, Any] = {FOR_THE_QUESTION: " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
+    return warn("; ".join(sentences), **values) if has_doubts else ok(sentences[0], **values)
+
+
+def _ending_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
+    """Those of the app, or of the node, or all if everything moves at once. The platform is installed anew, so its files do not count."""
+    if context.inventory is not None:
+        return [pod for member in context.inventory.members for pod in context.pods(member.ref(side))]
+    node = context.node
+    pods = (pod for pod in context.list(side, "Pod") if node is None or node.all_at_once or value_at(pod, "spec.nodeName") == node.name)
+    return [pod for pod in pods if apps_of_pod(context, side, pod) or (side == "source" and is_unassigned(context, pod))]
+
+
+def _findings(context: Context, container: Container) -> Iterator[Finding]:
+    files = container.files
+    if database := _database(context, container):
+        files = [file for file in files if not is_within(file.path, database.path)]
+        yield database
+    judged = [(file, verdict) for file in files if (verdict := rules.judge(container, file)) != "no data"]
+    for path, within in grouped((_place_of(container, file.path), (file.size, verdict)) for file, verdict in judged).items():
+        yield Finding(container, path, sum(size for size, _ in within), any(verdict == "data" for _, verdict in within))
+    for mount in container.empty_dirs if container.problem and not container.files else ():
+        if not (rules.is_scratch(mount.folder, mount) or rules.is_synced(container, mount)):
+            # A volume for settings is usually filled at each start.
+            is_store = rules.is_data_volume(mount) and "config" not in f"{mount.volume} {basename(mount.folder)}"
+            yield Finding(container, mount.folder, 0, is_store and container.has_access)
+    for folder in container.unreadable:
+        if (mount := container.mount_of(folder)).kind not in ("", OWN_FILES) and not rules.is_scratch(folder, mount):
+            yield Finding(container, folder, 0, is_data=False)
+
+
+def _place_of(container: Container, path: str) -> str:
+    """The folder by which messages and the plan name a file."""
+    mount, folder = container.mount_of(path), dirname(path)
+    return mount.folder if mount.kind != OWN_FILES else rules.data_folder(folder) or folder.rstrip("/") or path
+
+
+def _database(context: Context, container: Container) -> Finding | None:
+    """The data folder of a server in this container, if it ends with the Pod. Its files show it if the server does not say."""
+    marks = sorted((file.path for file in container.files if basename(file.path) in _ENGINE_BY_FILE), key=len)
+    engine = _ENGINE_BY_FILE[basename(marks[0])] if marks else engine_of(container.spec, container.pod["spec"])
+    if not engine or not container.has_answered:
+        return None
+    apps = [context.app] if context.app else [context.plan.apps[name] for name in apps_of_pod(context, container.side, container.pod)]
+    login = apps[0].database(container.workload, container.spec["name"]).login if apps else ()
+    where = {"side": container.side, "namespace": container.namespace, "pod": container.pod_name, "container": container.spec["name"]}
+    try:
+        folder = databases_of(context).login({**where, "engine": engine, "login": login}).get("folder", "").rstrip("/")
+        dump = database_scripts.typed_command(engine, "dump", *login)
+    except Unreachable:
+        folder, dump = "", ""
+    folder = folder or (dirname(marks[0]) if marks else "")
+    if not folder or not container.mount_of(folder).kind:
+        return None
+    return Finding(container, folder, sum(file.size for file in container.files if is_within(file.path, folder)), is_data=True, dump=dump)
+
+
+def _is_left_behind(context: Context, finding: Finding) -> bool:
+    """A database has to be named by its own folder, because that entry also ends the comparison of its rows."""
+    entries = context.plan.pod_files_left_behind
+    return finding.entry in entries or (not finding.dump and any(is_within(finding.entry, entry) for entry in entries))
+
+
+def _unmeasured(context: Context, containers: Iterable[Container]) -> Iterator[str]:
+    for container in containers:
+        whole = Finding(container, "/", 0, is_data=False)
+        if container.problem and not _is_left_behind(context, whole):
+            yield f"container {container.spec['name']} of {container.namespace}/{container.workload} ({container.problem})"
+
+
+def _named(things: Iterable[object]) -> str:
+    return listed([*dict.fromkeys(map(str, things))], _SHOWN)
+
+
+def _fix(context: Context, findings: Sequence[Finding]) -> list[str]:
+    return [
+        "save it first, while nobody uses the app. Each change of the workload deletes it too:",
+        *(command for finding in findings for command in _save_commands(context, finding)),
+        "Then restore it into a persistent volume (docs/pod-files.md). Or, to go on without it, add to phases/migration.yaml:",
+        "leave-behind:",
+        "  pod-files:",
+        *(f"  - {json.dumps(entry)}" for entry in dict.fromkeys(finding.entry for finding in findings)),
+    ]
+
+
+def _save_commands(context: Context, finding: Finding) -> Iterator[str]:
+    """They write to the home folder, because the folder of the plan is usually in Git."""
+    container, path, helper = finding.container, finding.path, ""
+    name = re.sub(r"[^\w.]+", "-", f"{container.namespace}-{container.pod_name}{path}")
+    if finding.dump:  # the files of a running server are no consistent copy
+        yield f"{shell_line(container.in_container(context))} {finding.dump} > ~/{name}.sql"
+        return
+    if not container.files and (volume := container.mount_of(path).volume):
+        # The container cannot run `tar`, so another one joins the Pod. It stays in the Pod's spec, so each one needs a new name.
+        helper = f"save-{volume[:50]}-{len(container.pod['spec'].get('ephemeralContainers') or ())}"
+        settings = {"volumeMounts": [{"name": volume, "mountPath": path}], "securityContext": container.spec.get("securityContext") or {}}
+        options = ["-c", helper, "--profile=baseline", f"--image={helper_image(context, STORAGE_TEST)}", "--custom=/dev/stdin"]
+        debug = container.kubectl(context, "debug", container.pod_name, *options, "--", "sleep", "86400")
+        yield f"{shell_line(['echo', json.dumps(settings)])} | {shell_line(debug)}"
+        runs = f'--for=jsonpath={{.status.ephemeralContainerStatuses[?(@.name=="{helper}")].state.running}}'
+        yield shell_line(container.kubectl(context, "wait", f"pod/{container.pod_name}", runs, "--timeout=5m"))
+    content = [dirname(path), f"./{basename(path)}"] if any(file.path == path for file in container.files) else [path, "."]
+    yield f"{shell_line([*container.in_container(context, helper), 'tar', '-cf', '-', '-C', *content])} > ~/{name}.tar"

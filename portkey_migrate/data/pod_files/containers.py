@@ -1,0 +1,142 @@
+"""Reads which files a container has written outside of its persistent volumes (facts/kubernetes#files-that-end-with-a-pod)."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime
+from importlib.resources import files
+from typing import Any, NamedTuple
+
+from portkey_migrate.core.cluster.context import Context, is_node_ready
+from portkey_migrate.core.cluster.workloads import owner_of
+from portkey_migrate.core.model import value_at
+from portkey_migrate.data.databases.servers import problem_in
+from portkey_migrate.systems.kube import kube_of
+
+EMPTY_DIR, IMAGE_VOLUME, OWN_FILES = "emptyDir", "volume of the image", "container's own files"
+_TIMEOUT = 60.0  # seconds
+_REPORT_DELAY = 30  # seconds for which a container can run before the start that its status names
+_SHORTEST_START, _LONGEST_START = 10, 300  # seconds
+
+
+class File(NamedTuple):
+    path: str
+    size: int  # bytes
+    written: float  # seconds since 1970
+
+
+class Mount(NamedTuple):
+    folder: str
+    kind: str = ""  # "": it outlasts the Pod, or Kubernetes fills it
+    volume: str = ""  # the name of an emptyDir
+
+
+def is_within(path: str, folder: str) -> bool:
+    return f"{path}/".startswith(f"{folder.rstrip('/')}/")
+
+
+@dataclass
+class Container:
+    side: str
+    pod: Mapping[str, Any]
+    spec: Mapping[str, Any]
+    files: list[File] = field(default_factory=list)
+    unreadable: list[str] = field(default_factory=list)  # folders
+    has_access: bool = True  # False: the role or this computer keeps `migrate` out, whatever the Pod is like
+    has_answered: bool = False  # a shell has run in it
+    problem: str = ""  # why `files` is not complete
+
+    def __post_init__(self) -> None:
+        self.namespace: str = self.pod["metadata"]["namespace"]
+        self.pod_name: str = self.pod["metadata"]["name"]
+        self.workload = owner_of(self.pod)[1] or self.pod_name
+        self.started = _seconds(value_at(_state(self.pod, self.spec), "running.startedAt"))
+        ending = {volume["name"] for volume in self.pod["spec"].get("volumes") or () if volume.keys() & {"emptyDir", "ephemeral"}}
+        self.mounts = {"/": Mount("/", OWN_FILES)}
+        for mount in self.spec.get("volumeMounts") or ():
+            folder, is_written = f"/{mount['mountPath'].strip('/')}", mount["name"] in ending and not mount.get("readOnly")
+            self.mounts[folder] = Mount(folder, EMPTY_DIR, mount["name"]) if is_written else Mount(folder)
+        self.empty_dirs = [mount for mount in self.mounts.values() if mount.kind == EMPTY_DIR]
+        ready = [condition for condition in value_at(self.pod, "status.conditions") or () if condition["type"] == "Ready"]
+        start_up = _seconds(ready[0].get("lastTransitionTime")) - self.started if ready else 0
+        self._end_of_start = self.started + _SHORTEST_START + min(max(start_up, 0), _LONGEST_START)
+
+    def kubectl(self, context: Context, *words: str) -> list[str]:
+        return [*shlex.split(kube_of(context, self.side).kubectl()), "-n", self.namespace, *words]
+
+    def in_container(self, context: Context, other: str = "") -> list[str]:
+        """How a command begins that runs in this container, or in another one of its Pod."""
+        return self.kubectl(context, "exec", self.pod_name, "-c", other or self.spec["name"], "--")
+
+    def mount_of(self, path: str) -> Mount:
+        while path not in self.mounts:
+            path = path.rpartition("/")[0] or "/"
+        return self.mounts[path]
+
+    def users_of(self, mount: Mount, key: str) -> list[Mapping[str, Any]]:
+        """Those of the Pod's `containers` or `initContainers` that mount an emptyDir."""
+        return [spec for spec in self.pod["spec"].get(key) or () if any(used["name"] == mount.volume for used in spec.get("volumeMounts") or ())]
+
+    def is_from_start(self, file: File) -> bool:
+        """Whether a file has not changed since the container became ready. Then the next start probably writes it again."""
+        return self.started - _REPORT_DELAY <= file.written <= self._end_of_start
+
+    def read(self, context: Context, skipped: Iterable[str]) -> None:
+        """Fills `files`, and completes `mounts`. `skipped`: patterns of paths that are not searched."""
+        lasting = [mount.folder for mount in self.mounts.values() if not mount.kind]
+        script = files(__package__).joinpath("list_files.sh").read_text()
+        arguments = [str(int(self.started)), "\n".join(mount.folder for mount in self.empty_dirs), "\n".join([*lasting, *skipped])]
+        command = [*self.in_container(context), "sh", "-c", script, "sh", "list_files", *arguments]
+        result = context.run(command, _TIMEOUT)
+        self.has_access = not re.search(r"[Ff]orbidden|kubectl: not found", result.stderr)
+        if result.code == 1 and self.has_access:  # the status of `kubectl` for a lost connection too
+            result = context.run(command, _TIMEOUT)
+        self.has_answered = bool(result.stdout)
+        for kind, folder in re.findall(r"^(mount|image-volume) (/.*)", result.stdout, re.MULTILINE):
+            self.mounts.setdefault(folder, Mount(folder, IMAGE_VOLUME if kind == "image-volume" else ""))
+        lines = re.findall(r"^file (\d+) (\d+) (/.*)", result.stdout, re.MULTILINE)
+        listed = {path: File(path, int(size), int(written)) for size, written, path in lines}
+        self.files = [file for file in listed.values() if self._would_be_lost(file)]
+        self.unreadable = re.findall(r"^find: '?(/.*?)'?: Permission denied", result.stderr, re.MULTILINE)
+        if re.search(r"executable file.*not found", result.stderr):
+            self.problem = "its image has no shell"
+        elif not result.stdout.endswith("listed\n"):
+            self.problem = problem_in(result.stderr) if result.code else "the list of its files is cut off"
+
+    def _would_be_lost(self, file: File) -> bool:
+        """A new Pod gets again what has come with the image or from an init container."""
+        mount = self.mount_of(file.path)
+        if mount.kind != EMPTY_DIR:
+            return bool(mount.kind) and file.written >= self.started - _REPORT_DELAY
+        runs = [run for spec in self.users_of(mount, "initContainers") if (run := _state(self.pod, spec).get("terminated"))]
+        if runs and file.written < _seconds(self.pod["metadata"]["creationTimestamp"]):  # unpacked or copied with its time
+            return False
+        # Not all that is older than their end: init containers run again when the node has restarted.
+        return not any(_seconds(run["startedAt"]) - _REPORT_DELAY <= file.written <= _seconds(run["finishedAt"]) for run in runs)
+
+
+def containers_of(context: Context, side: str, pod: Mapping[str, Any]) -> Iterator[Container]:
+    """The containers of a Pod that can have files. One that cannot be asked has a `problem`."""
+    if value_at(pod, "status.phase") != "Running" or "deletionTimestamp" in pod["metadata"] or owner_of(pod)[0] in ("Job", "CronJob"):
+        return
+    sidecars = [spec for spec in pod["spec"].get("initContainers") or () if spec.get("restartPolicy") == "Always"]
+    for spec in (*(pod["spec"].get("containers") or ()), *sidecars):
+        container = Container(side, pod, spec)
+        if not container.started:
+            container.problem = "it does not run"
+        elif not any(node["metadata"]["name"] == pod["spec"]["nodeName"] and is_node_ready(node) for node in context.list(side, "Node")):
+            container.problem = "its node is not ready"
+        if container.started or container.empty_dirs:
+            yield container
+
+
+def _state(pod: Mapping[str, Any], spec: Mapping[str, Any]) -> Mapping[str, Any]:
+    statuses = (status for key in ("containerStatuses", "initContainerStatuses") for status in value_at(pod, f"status.{key}") or ())
+    return next((status.get("state") or {} for status in statuses if status["name"] == spec["name"]), {})
+
+
+def _seconds(time: str | None) -> float:
+    return datetime.fromisoformat(time).timestamp() if time else 0.0

@@ -1,0 +1,76 @@
+"""Decides which of the files that end with a Pod look like data. docs/pod-files.md has these rules as a table."""
+
+from __future__ import annotations
+
+import re
+from fnmatch import translate
+from posixpath import basename, dirname
+from typing import Literal
+
+from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, File, Mount
+
+#: Folders without data. They are not searched, because they have most files of an image.
+SKIPPED = (
+    "/dev", "/sys", "/run", "/var/run", "/lib", "/usr/lib", "/var/lib/apt", "/var/lib/dpkg", "/var/lib/rpm", "/var/lib/nginx", "/etc/postfix",
+    "*/tmp", "*/cache", "*/.cache", "*/node_modules", "*/site-packages", "*/__pycache__", "*/.venv", "*/.npm", "*/.pki", "*/framework/views",
+    "/config/tts",
+)  # fmt: skip
+_IN_SKIPPED = re.compile("|".join(translate(f"{pattern}/*") for pattern in SKIPPED))
+_SCRATCH_WORDS = {"cache", "caches", "tmp", "temp", "scratch", "log", "logs", "socket", "sockets", "sessions", "transcode", "transcodes", "plugins"}
+_SCRATCH_FILE = re.compile(
+    r"\.(log([-.]\d.*)?|pid|lock|tmp|cache|pyc)$|/(cache|aliases)\.db[^/]*$|/\.\w+_history$|/logrotate[./]status$"
+    r"|/caddy/(autosave\.json|instance\.uuid|last_clean\.json)$"  # each Caddy writes them to /config and /data
+)
+_DATA_WORDS = {"data", "datadir", "appdata", "config", "db", "database", "storage", "upload", "uploads", "media", "backup", "backups"}
+_DATABASE_FILE = re.compile(r"\.(db3?|sqlite3?|duckdb|bolt|aof|mdb|ldb|sst|wt|rrd)(-wal)?$")
+#: Sidecars that fill a volume from ConfigMaps or from Git.
+_SYNCS_FILES = re.compile("k8s-sidecar|git-sync|config-reloader")
+
+Verdict = Literal["data", "doubtful", "no data"]
+
+
+def judge(container: Container, file: File) -> Verdict:
+    mount, folder = container.mount_of(file.path), dirname(file.path)
+    if is_scratch(folder, mount) or _SCRATCH_FILE.search(file.path):
+        return "no data"
+    if _DATABASE_FILE.search(file.path):
+        return "data"
+    if file.path.endswith(".rdb"):  # Redis saves this snapshot by default, also if it is only a cache
+        claims = {volume["name"] for volume in container.pod["spec"].get("volumes") or () if "persistentVolumeClaim" in volume}
+        return "data" if any(used["name"] in claims for used in container.spec.get("volumeMounts") or ()) else "doubtful"
+    is_at_data_place = is_data_volume(mount) or folder.split("/")[1] in _DATA_WORDS
+    is_rendered = not is_at_data_place and (container.is_from_start(file) or "etc" in folder.split("/"))
+    if is_rendered or is_synced(container, mount):
+        return "no data"
+    return "data" if mount.kind != OWN_FILES or data_folder(folder) else "doubtful"
+
+
+def is_scratch(folder: str, mount: Mount) -> bool:
+    return bool(_IN_SKIPPED.match(f"{folder}/") or _SCRATCH_WORDS & {*map(_last_word, folder.split("/")), *_scratch_words_of(mount)})
+
+
+def _scratch_words_of(mount: Mount) -> set[str]:
+    """`model-cache` and `tmp-data` have no data. `time-log-data` and `temp-sensor-db` begin with the name of an app."""
+    return {_last_word(mount.volume), mount.volume.rpartition("-")[0]}
+
+
+def is_data_volume(mount: Mount) -> bool:
+    """A volume at `etc`, or a volume `config` below it, only lets a container with a read-only image write its settings."""
+    words = _DATA_WORDS - {"config"} if "etc" in mount.folder.split("/") else _DATA_WORDS
+    return basename(mount.folder) != "etc" and bool(words & {_last_word(mount.volume), _last_word(basename(mount.folder))})
+
+
+def is_synced(container: Container, mount: Mount) -> bool:
+    return any(_SYNCS_FILES.search(spec["image"]) for key in ("containers", "initContainers") for spec in container.users_of(mount, key))
+
+
+def data_folder(folder: str) -> str:
+    """The outermost folder of a path that is named like a place for data, or ""."""
+    if folder == "/":
+        return ""
+    is_named = _last_word(basename(folder)) in _DATA_WORDS or dirname(folder) == "/var/lib"
+    return data_folder(dirname(folder)) or (folder if is_named else "")
+
+
+def _last_word(name: str) -> str:
+    return re.split(r"[-_. ]", name.lower())[-1]

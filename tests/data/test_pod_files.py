@@ -1,0 +1,140 @@
+"""Which files outside of persistent volumes stop a move. tests/e2e/test_pod_files.py lists and saves them in real Pods."""
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.moves.registry import check_by_id
+from tests.support.speedtest import clusters, pod  # noqa: F401 - a fixture
+
+IN_IMAGE, CREATED, BEFORE_REBOOT, IN_INIT, AT_START, LATER = 1000, 5000, 6000, 8990, 9001, 20000
+NO_SHELL = CommandResult(1, "", 'exec: "sh": executable file not found in $PATH')
+FORBIDDEN = CommandResult(1, "", 'Error from server (Forbidden): cannot create resource "pods/exec"')
+
+
+def timestamp(seconds):
+    return datetime.fromtimestamp(seconds, UTC).isoformat()
+
+
+def listing(*lines):
+    return CommandResult(0, "".join(f"{line}\n" for line in (*lines, "listed")), "")
+
+
+@pytest.fixture
+def look(clusters):  # noqa: F811 - a fixture
+    def run_check(*replies, mount="", image="app", left=(), folder=""):
+        """`replies`: of `kubectl`, in order. `mount`: VOLUME:PATH of an emptyDir, or of the volume `claim`. An init container has it too."""
+        name, _, path = mount.partition(":")
+        container = {"name": "c", "image": image, "volumeMounts": [{"name": name, "mountPath": path}] if mount else []}
+        running = pod("speedtest-1")
+        running["metadata"]["creationTimestamp"] = timestamp(CREATED)
+        running["spec"] = {"nodeName": "metal0", "containers": [container], "initContainers": [{**container, "name": "init"}]}
+        running["spec"]["volumes"] = [{"name": name, "persistentVolumeClaim" if name == "claim" else "emptyDir": {}}]
+        init = {"terminated": {"startedAt": timestamp(IN_INIT), "finishedAt": timestamp(IN_INIT)}}
+        running["status"] |= {"phase": "Running", "initContainerStatuses": [{"name": "init", "state": init}]}
+        running["status"]["containerStatuses"] = [{"name": "c", "state": {"running": {"startedAt": timestamp(AT_START - 1)}}}]
+        clusters.source.put(running)
+        context, answers = clusters.context(), iter(replies)
+        context.runner = lambda *_: next(answers)
+        context.plan = replace(context.plan, pod_files_left_behind=tuple(f"speedtest/{entry}" for entry in left))
+        context.systems = {**context.systems, "databases": SimpleNamespace(login=lambda _: {"folder": folder})}
+        return check_by_id("no-data-ends-with-a-pod").run(context)
+
+    return run_check
+
+
+@pytest.mark.parametrize(
+    ("mount", "path", "written", "verdict"),
+    [
+        ("storage:/var/lib/grafana", "/var/lib/grafana/grafana.db", AT_START, "block"),
+        ("storage:/var/lib/grafana", "/var/lib/grafana/plugins/clock/module.js", AT_START, "ok"),
+        ("prometheus-main-db:/prometheus", "/prometheus/wal/00000001", AT_START, "block"),
+        ("config:/config", "/config/app.yaml", IN_INIT, "ok"),
+        ("config:/config", "/config/app.yaml", IN_IMAGE, "ok"),
+        ("config:/config", "/config/app.yaml", LATER, "block"),
+        ("config:/config", "/config/app.yaml", BEFORE_REBOOT, "block"),
+        ("config:/config", "/config/logs/app.txt", LATER, "ok"),
+        ("config:/etc/nginx", "/etc/nginx/nginx.conf", LATER, "ok"),
+        ("www:/www", "/www/env.js", AT_START, "ok"),
+        ("www:/www", "/www/page.html", LATER, "block"),
+        ("model-cache:/models", "/models/index.db", LATER, "ok"),
+        ("temp-sensor-data:/readings", "/readings/today.csv", LATER, "block"),
+        ("claim:/data", "/data/app.db", LATER, "ok"),
+        ("claim:/data", "/database/app.db", LATER, "block"),
+        ("claim:/bitnami", "/data/dump.rdb", LATER, "block"),
+        ("data:/data", "/data/dump.rdb", LATER, "warn"),
+        ("data:/data", "/data/appendonlydir/appendonly.aof.1.incr.aof", LATER, "block"),
+        ("", "/config/config.xml", AT_START, "block"),
+        ("", "/config/caddy/autosave.json", AT_START, "ok"),
+        ("", "/app/config/env.js", AT_START, "ok"),
+        ("", "/app/public/uploads/cat.jpg", LATER, "block"),
+        ("", "/app/data/countries.db", IN_IMAGE, "ok"),
+        ("", "/etc/pihole/gravity.db", LATER, "block"),
+        ("", "/var/lib/tailscale/tailscaled.state", LATER, "block"),
+        ("", "/tmp/data/work.db", LATER, "ok"),  # noqa: S108 - a path in a container
+        ("", "/data/app.log.1", LATER, "ok"),
+        ("", "/notes.json", LATER, "warn"),
+    ],
+)
+def test_place_name_and_time_of_a_file_decide(look, mount, path, written, verdict):
+    assert look(listing(f"file 10 {written} {path}"), mount=mount).verdict == verdict
+
+
+def test_files_that_a_sidecar_fetches_are_no_data(look):
+    assert look(listing(f"file 10 {LATER} /config/a.yaml"), mount="config:/config", image="kiwigrid/k8s-sidecar:1").verdict == "ok"
+
+
+@pytest.mark.parametrize(("entry", "verdict"), [("speedtest:/data", "ok"), ("speedtest:", "ok"), ("speedtest:/dat", "block"), ("b:/data", "block")])
+def test_plan_leaves_behind_one_folder_of_one_workload(look, entry, verdict):
+    assert look(listing(f"file 10 {LATER} /data/ids"), left=[entry]).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("lines", "folder", "left", "verdict"),
+    [
+        ([], "/srv/pg", [], "ok"),
+        (["mount /linked"], "/linked/pg", [], "ok"),
+        (["image-volume /srv/pg"], "/srv/pg", [], "block"),
+        ([], "/cache/pg", [], "block"),
+        ([], "/cache/pg", ["speedtest:"], "block"),
+        ([], "/cache/pg", ["speedtest:/cache/pg"], "ok"),
+        ([f"file 3 {AT_START} /pg/PG_VERSION"], "", [], "block"),
+    ],
+)
+def test_data_folder_of_a_server_has_to_be_in_a_claim(look, lines, folder, left, verdict):
+    assert look(listing(*lines), mount="claim:/srv", image="postgres:17", folder=folder, left=left).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("reply", "mount", "reason"),
+    [
+        (NO_SHELL, "config:/config", "has no shell"),
+        (CommandResult(0, "mount /\n", ""), "www:/www", "is cut off"),
+        (FORBIDDEN, "data:/data", "pods/exec"),
+        (CommandResult(127, "", "kubectl: not found"), "data:/data", "kubectl: not found"),
+    ],
+)
+def test_question_names_what_was_not_measured(look, reply, mount, reason):
+    result = look(reply, reply, mount=mount)
+    assert result.verdict == "warn"
+    assert f"speedtest/speedtest:{mount.partition(':')[2]} (emptyDir, size unknown)" in result.values[FOR_THE_QUESTION]
+    assert reason in result.values[FOR_THE_QUESTION]
+
+
+def test_store_of_an_image_without_a_shell_blocks(look):
+    result = look(NO_SHELL, NO_SHELL, mount="storage:/loki")
+    assert (result.verdict, result.message.partition(":/loki ")[2]) == ("block", "(emptyDir, size unknown: its image has no shell)")
+    assert look(NO_SHELL, NO_SHELL, mount="storage:/loki", left=["speedtest:"]).verdict == "ok"
+
+
+def test_one_lost_connection_hides_no_data(look):
+    assert look(CommandResult(1, "", "connection reset"), listing(f"file 10 {LATER} /data/ids")).verdict == "block"
+
+
+def test_unreadable_folder_of_a_volume_is_named(look):
+    reply = replace(listing(), stderr="find: '/root': Permission denied\nfind: '/data/own': Permission denied\n")
+    assert look(reply, mount="data:/data").message == "these files end with their Pod: speedtest/speedtest:/data/own (emptyDir, size unknown)"

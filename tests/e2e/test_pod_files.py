@@ -1,0 +1,182 @@
+"""Data outside of persistent volumes stops whatever would end its Pod, and the printed commands save it."""
+
+import json
+import re
+import subprocess
+import tarfile
+from contextlib import ExitStack
+
+import yaml
+
+from tests.e2e.case import CASES
+from tests.e2e.home import Home
+from tests.e2e.site import hardware
+from tests.e2e.site.waiting import wait_for
+
+CHECK, BLOCKED, ROLLED_BACK = "no-data-ends-with-a-pod", 3, 6
+PANTRY, RECIPES = "http://pantry.home.arpa/", "http://recipes.home.arpa/"
+
+
+def refusal(case, command):
+    error = case.json(command)
+    assert (error.get("exit"), error.get("check")) == (BLOCKED, CHECK), error
+    return error
+
+
+def save(case, error):
+    """Runs the commands of a refusal, and returns the content of each dump and of each file in an archive, by its name."""
+    saved = {}
+    for command in (line for line in error["fix"] if "kubectl " in line):
+        ended = subprocess.run(["sh", "-c", command], cwd=case.home, env=case.environment, capture_output=True, text=True, check=False)
+        assert ended.returncode == 0 or "file changed as we read it" in ended.stderr, ended.stderr
+        if " > " not in command:
+            continue
+        file = case.home / command.rpartition(" > ~/")[2]
+        if file.suffix == ".sql":
+            saved["dump"] = file.read_text()
+        else:
+            with tarfile.open(file) as archive:
+                saved |= {member.name: archive.extractfile(member).read().decode() for member in archive if member.isfile()}
+    return saved
+
+
+def leave_behind(case, error):
+    case.edit("migration.yaml", yaml.safe_load("\n".join(error["fix"][error["fix"].index("leave-behind:") :])))
+
+
+def records(cluster):
+    return cluster.kubectl("exec", "--namespace=pantry", "deployment/pantry", "--", "cat", "/data/ids")
+
+
+def result_of(case, app):
+    return next(result for result in case.json(f"preflight app {app}")["checks"] if result["check"] == CHECK)
+
+
+def test_records_in_an_empty_dir_stop_a_move_and_a_rollback(case):
+    case.deploy("data-in-empty-dir.yaml")
+    case.init()
+    assert re.search(r"pantry/pantry:/data \(emptyDir, [\d,]+ bytes\)", case.migrate("advance app pantry --to protected -y", status=BLOCKED))
+    on_k3s, error = records(case.source), refusal(case, "advance app pantry -y --confirm home")
+    assert save(case, error)["./ids"].startswith(on_k3s)
+    leave_behind(case, error)
+    case.migrate("advance app pantry --to prepared -y")
+
+    case.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
+    leave_behind(case, refusal(case, "advance app pantry --to protected -y"))
+    assert "The plan leaves behind: pantry/pantry:/data" in case.migrate("advance app pantry --to protected", answer=lambda _: "y")
+
+    case.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
+    on_talos, error = wait_for("records on Talos", lambda: records(case.target)), refusal(case, "rollback app pantry -y")
+    assert case.served_by(PANTRY) == "cellar"
+    assert save(case, error)["./ids"].startswith(on_talos)
+    leave_behind(case, error)
+    case.migrate("rollback app pantry -y")
+    assert case.served_by(PANTRY) == "attic"
+
+
+def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(case):
+    case.deploy("database-beside-its-claim.yaml")
+    case.init()
+    output = case.migrate("advance app recipes --to protected -y", status=BLOCKED)
+    assert "the data folder of the database recipes/recipes-db:/var/lib/postgresql/data" in output
+    error = refusal(case, "advance app recipes -y")
+    assert re.search(r"COPY public.ids .*\n\w", save(case, error)["dump"])
+    assert case.faults() == []
+
+    leave_behind(case, error)
+    case.migrate("advance app recipes --to protected -y")
+    assert case.served_by(RECIPES) == "cellar"
+
+
+def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
+    """Each Pod has a data folder of its own in the claim, which no look into a Pod shows."""
+    manifests = [*yaml.safe_load_all((CASES / "database-beside-its-claim.yaml").read_text())]
+    manifests[2]["spec"]["template"]["spec"]["containers"][0]["env"] += [
+        {"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}},
+        {"name": "PGDATA", "value": "/var/lib/postgres/data/$(POD)"},
+    ]
+    case.source.kubectl("apply", "--filename=-", stdin=yaml.safe_dump_all(manifests))
+    case.start_users()
+    case.init()
+    case.judge.wait_for_requests()
+    case.stop_users()
+
+    progress, _, ending = case.migrate("advance app recipes --to protected -y", status=ROLLED_BACK).rpartition("PKM-0611")
+    assert progress.index("source-answers-publicly") < progress.index("! source-has-its-rows")
+    assert "the data on the source is not complete" in ending
+    assert "No action is needed" not in ending
+    assert next(case.home.rglob("*-recipes-db-postgres.sql")).name in ending.replace(" ", "")
+
+
+def test_data_is_found_at_each_place_and_nothing_else_is(case):
+    case.source.kubectl("apply", f"--filename={CASES / 'pod-files.yaml'}")
+    case.source.wait_for_workloads("tidy", "hoard")
+    case.init()
+    assert result_of(case, "tidy")["verdict"] == "ok"
+
+    error = refusal(case, "advance app hoard -y")
+    assert dict(re.findall(r"hoard/hoard:(.*?) \((.*?),", error["what"])) == {
+        "/app/my notes": "container's own files",
+        "/srv/data": "volume of the image",
+        "/loki": "emptyDir",
+        "/var/lib/mysql": "container's own files",
+    }
+    saved = save(case, error)
+    assert "-- Dump completed" in saved.pop("dump")
+    assert saved == {"./notes.sqlite": "own\n", "./records": "covered\n", "./example.db": "of the image\n", "./chunk": "chunk\n"}
+    leave_behind(case, error)
+    assert "container no-shell of hoard/hoard (its image has no shell)" in case.migrate("preflight app hoard", status=None)
+
+
+def test_role_of_an_earlier_release_moves_an_app_and_names_what_is_not_measured(case):
+    case.deploy("data-in-empty-dir.yaml")
+    case.init()
+    case.use_printed_roles()
+    try:
+        refusal(case, "advance app pantry -y")
+        for cluster in case.clusters:
+            role = cluster.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/portkey-migrate")
+            cluster.kubectl("replace", "--filename=-", stdin=json.dumps(role).replace("pods/exec", "pods/nothing"))
+        for command in ("advance app pantry --to protected", "rollback app pantry"):
+            output = case.migrate(command, answer=lambda _: "y")
+            assert "These files end with their Pod: pantry/pantry:/data (emptyDir, size unknown). Not measured" in output
+        assert case.served_by(PANTRY) == "attic"
+    finally:
+        for cluster in case.clusters:
+            cluster.kubectl("delete", "clusterrolebinding/operator", "clusterrole/portkey-migrate")
+
+
+def start_home(stack, folder, installed, site, **addresses):
+    """A K3s without Talos. The first machine is its server, and the app runs on the last one."""
+    machines = [site.add_machine(name, address) for name, address in addresses.items()]
+    for machine in machines:
+        stack.callback(machine.remove)
+    home = Home(folder, installed, site, machines[0], [hardware.k3s_disk(), hardware.empty_disk()])
+    stack.callback(home.close)
+    for machine in machines[1:]:
+        home.add_agent(machine, [hardware.k3s_disk(), hardware.empty_disk()])
+        home.source.kubectl("cordon", machines[0].name)
+    home.deploy("data-in-empty-dir.yaml")
+    home.source.kubectl("uncordon", machines[0].name)
+    return home
+
+
+def test_records_in_an_empty_dir_stop_a_drain(tmp_path, installed, site):
+    with ExitStack() as stack:
+        home = start_home(stack, tmp_path, installed, site, larder="192.168.1.131", scullery="192.168.1.132")
+        home.write_plan("--strategy rolling")
+        home.edit("migration.yaml", {"nodes": {name: {"install-disk": hardware.empty_disk().symlinks[0]} for name in home.hosts}})
+        outputs = (home.do("advance", status=None) for _ in range(6))
+        output = next(output for output in outputs if "✖" in output)
+        assert CHECK in output
+        assert "migrate preflight node/scullery" in output
+        assert (home.served_by(PANTRY), home.faults()) == ("scullery", [])
+
+
+def test_records_in_an_empty_dir_stop_the_downtime_of_all_apps(tmp_path, installed, site):
+    with ExitStack() as stack:
+        home = start_home(stack, tmp_path, installed, site, buttery="192.168.1.133")
+        home.write_plan("--strategy all-at-once")
+        home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
+        assert f"{CHECK}: this data is in no persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
+        assert home.faults() == []

@@ -80,11 +80,19 @@ def rollback_rows(
     out: list[NewRow] = []
     back = _with_removal(method.back(entry, inventory).get(to_state, ()), stand_ins)  # a repeated task can have nothing to undo
     for item in recipes.applicable(back, changes, switchover_attempted=switchover_attempted(rows.values())):
+        if isinstance(item, Undo) and item.step.is_deleted_soon and _is_deleted(rows[item.step.name], rows.values()):
+            continue
         if isinstance(item, Undo):
             out += _undos_of(item, [*_rows_of(item.step.name, started_rows), *others.get(item.step.name, ())])
         else:
             out.append(NewRow(item.name, stored_items.to_data(item)))
     return out, min((transition.id for transition, _ in started_rows), default=None)
+
+
+def _is_deleted(made: Row, rows: Iterable[Row]) -> bool:
+    """Whether a later step of the same transition has deleted the object of a row. A command for it in the runbook would fail."""
+    later = (row.change for row in rows if row.transition == made.transition and row.n > made.n and row.done_at is not None)
+    return any(change is not None and change.after is None and change.ref == _object(made) for change in later)
 
 
 def _with_stand_ins(

@@ -9,11 +9,11 @@ kind: ConfigMap
 metadata: {name: hearth, namespace: hearth}
 data:
   main.py: |
-    import ipaddress, re
-    trusted = [ipaddress.ip_network(one) for one in open("/data/proxies").read().split()]
+    import ipaddress
+    trusted = [ipaddress.ip_network(text) for text in open("/data/proxies").read().split()]
     def refused(h):
-        return h.headers.get("X-Forwarded-For") and not any(ipaddress.ip_address(h.client_address[0]) in one for one in trusted)
-    code = open("/app/web.py").read().replace("= self.work()", "= (400, {}) if refused(self) else self.work()")
+        return h.headers.get("X-Forwarded-For") and not any(ipaddress.ip_address(h.client_address[0].removeprefix("::ffff:")) in network for network in trusted)
+    code = open("/app/web.py").read().replace("= (200, self.answer())", "= (400, {}) if refused(self) else (200, self.answer())")
     exec(code)
 ---
 apiVersion: v1

@@ -6,8 +6,14 @@ from ipaddress import IPv4Network
 
 import pytest
 
+from portkey_migrate.core.model.answers import Answer
+from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare
+from portkey_migrate.traffic.answers.record import Comparison, Request, differences
 from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, lists_without_talos
+from tests.support.fake_clock import FakeClock
+from tests.support.vaultwarden import clusters
 
+__all__ = ["clusters"]
 K3S, TALOS = [IPv4Network("10.42.0.0/24")], [IPv4Network("10.244.1.0/24")]
 
 
@@ -38,3 +44,15 @@ def test_search_finds_only_lists_of_proxies_that_lack_talos_and_prints_no_secret
     output = subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout
     assert "hunter2" not in output
     assert list(lists_without_talos(output, K3S, TALOS)) == ["variable TRUSTED_PROXIES", f"{tmp_path}/my configuration.yaml"]
+
+
+def test_lasting_refusal_ends_the_wait_of_a_downtime(clusters):
+    clusters.clock = FakeClock()
+    clusters.source.get("Node", "metal0", "")["spec"]["podCIDR"] = str(K3S[0])
+    clusters.target.get("Node", "metal2", "")["spec"]["podCIDR"] = str(TALOS[0])
+    comparison = Comparison(clusters.context(), clusters.inventory, "app/vaultwarden", in_downtime=True)
+    request = Request("host", "host", lambda: list(differences(comparison.places[0], "target", Answer(200), Answer(400))))
+    assert compare(comparison, "answers", [request], ANY_DIFFERENCE, "target").verdict == "not-yet"
+    clusters.clock.sleep(10)
+    result = compare(comparison, "answers", [request], ANY_DIFFERENCE, "target")
+    assert (result.verdict, result.message.endswith("add 10.244.0.0/16 to its list of trusted proxies")) == ("block", True)

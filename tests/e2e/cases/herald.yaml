@@ -15,8 +15,9 @@ metadata: {name: herald, namespace: herald}
 data:
   call.sh: |
     touch /data/ran-in-$NAMESPACE
-    curl -s -m 0.5 http://192.168.1.1:8099/$NAMESPACE &
-    curl -s -m 0.5 -X POST -H "Request-Id: $NAMESPACE-$RANDOM$RANDOM" http://notes.notes/ &
+    send() { timeout 1 bash -c 'printf "$1\r\n\r\n" >/dev/tcp/${0/://}' "$@" & }
+    send 192.168.1.1:8099 "GET /$NAMESPACE HTTP/1.0"
+    send notes.notes:80 "POST / HTTP/1.0\r\nRequest-Id: $NAMESPACE-$RANDOM$RANDOM"
     sleep 0.5
 ---
 apiVersion: apps/v1

@@ -21,7 +21,9 @@ WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.
 #: Each sample starts Cilium, and so has this test.
 CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was"
 #: Tests with these fixtures take longer than a whole sample may.
-NEVER_SAMPLED = {"argocd_home", "flux_home", "full_machines", "hard_starts", "player", "player_at_home", "longhorn_home", "three_machines", "vm"}
+NEVER_SAMPLED = {
+    "argocd_home", "flux_home", "full_machines", "hard_starts", "player", "player_at_home", "longhorn_home", "three_machines", "vm", "outside_server",
+}  # fmt: skip
 RUN_ENDS = pytest.StashKey()
 
 
@@ -46,7 +48,7 @@ def pytest_collection_modifyitems(items):
         items[:] = [item for item in items if not NEVER_SAMPLED & {*item.fixturenames}]
         machines = sample.choose([item.nodeid for item in items if "talos" in item.fixturenames], 4, "talos")
         items[:] = [item for item in items if "talos" not in item.fixturenames or item.nodeid in machines]
-        slow = [item for item in items if "clusters" in item.fixturenames and item.path.name not in WHOLE_MIGRATIONS]
+        slow = [item for item in items if {"clusters", "start_home"} & {*item.fixturenames} and item.path.name not in WHOLE_MIGRATIONS]
         slow = [item for item in slow if item.name != CONFINEMENT]
         quick_to_build = (item for item in slow if not {"flux", "orders", "pools"} & {*item.fixturenames})
         chosen = sample.choose(list(dict.fromkeys(map(_migration_of, quick_to_build))), 1, "e2e")

@@ -6,6 +6,7 @@ import subprocess
 import tarfile
 from contextlib import ExitStack
 
+import pytest
 import yaml
 
 from tests.e2e.case import CASES
@@ -147,37 +148,41 @@ def test_role_of_an_earlier_release_moves_an_app_and_names_what_is_not_measured(
             cluster.kubectl("delete", "clusterrolebinding/operator", "clusterrole/portkey-migrate")
 
 
-def start_home(stack, folder, installed, site, **addresses):
-    """A K3s without Talos. The first machine is its server, and the app runs on the last one."""
-    machines = [site.add_machine(name, address) for name, address in addresses.items()]
-    for machine in machines:
-        stack.callback(machine.remove)
-    home = Home(folder, installed, site, machines[0], [hardware.k3s_disk(), hardware.empty_disk()])
-    stack.callback(home.close)
-    for machine in machines[1:]:
-        home.add_agent(machine, [hardware.k3s_disk(), hardware.empty_disk()])
-        home.source.kubectl("cordon", machines[0].name)
-    home.deploy("data-in-empty-dir.yaml")
-    home.source.kubectl("uncordon", machines[0].name)
-    return home
+@pytest.fixture
+def start_home(tmp_path, installed, site):
+    """Starts a K3s without Talos. The first machine is its server, and the app runs on the last one."""
 
+    def start(**addresses):
+        machines = [site.add_machine(name, address) for name, address in addresses.items()]
+        for machine in machines:
+            stack.callback(machine.remove)
+        home = Home(tmp_path, installed, site, machines[0], [hardware.k3s_disk(), hardware.empty_disk()])
+        stack.callback(home.close)
+        for machine in machines[1:]:
+            home.add_agent(machine, [hardware.k3s_disk(), hardware.empty_disk()])
+            home.source.kubectl("cordon", machines[0].name)
+        home.deploy("data-in-empty-dir.yaml")
+        home.source.kubectl("uncordon", machines[0].name)
+        return home
 
-def test_records_in_an_empty_dir_stop_a_drain(tmp_path, installed, site):
     with ExitStack() as stack:
-        home = start_home(stack, tmp_path, installed, site, larder="192.168.1.131", scullery="192.168.1.132")
-        home.write_plan("--strategy rolling")
-        home.edit("migration.yaml", {"nodes": {name: {"install-disk": hardware.empty_disk().symlinks[0]} for name in home.hosts}})
-        outputs = (home.do("advance", status=None) for _ in range(6))
-        output = next(output for output in outputs if "✖" in output)
-        assert CHECK in output
-        assert "migrate preflight node/scullery" in output
-        assert (home.served_by(PANTRY), home.faults()) == ("scullery", [])
+        yield start
 
 
-def test_records_in_an_empty_dir_stop_the_downtime_of_all_apps(tmp_path, installed, site):
-    with ExitStack() as stack:
-        home = start_home(stack, tmp_path, installed, site, buttery="192.168.1.133")
-        home.write_plan("--strategy all-at-once")
-        home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
-        assert f"{CHECK}: this data is in no persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
-        assert home.faults() == []
+def test_records_in_an_empty_dir_stop_a_drain(start_home):
+    home = start_home(larder="192.168.1.131", scullery="192.168.1.132")
+    home.write_plan("--strategy rolling")
+    home.edit("migration.yaml", {"nodes": {name: {"install-disk": hardware.empty_disk().symlinks[0]} for name in home.hosts}})
+    outputs = (home.do("advance", status=None) for _ in range(6))
+    output = next(output for output in outputs if "✖" in output)
+    assert CHECK in output
+    assert "migrate preflight node/scullery" in output
+    assert (home.served_by(PANTRY), home.faults()) == ("scullery", [])
+
+
+def test_records_in_an_empty_dir_stop_the_downtime_of_all_apps(start_home):
+    home = start_home(buttery="192.168.1.133")
+    home.write_plan("--strategy all-at-once")
+    home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
+    assert f"{CHECK}: this data is in no persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
+    assert home.faults() == []

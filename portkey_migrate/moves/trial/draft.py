@@ -15,7 +15,7 @@ from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.helper_pods import place_of_app
 from portkey_migrate.apps.workloads.pod_security import needs_privileged
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, is_off
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Ref, Volume, value_at
@@ -134,7 +134,7 @@ def _services(context: Context, pods: Sequence[AppPod]) -> dict[ObjectKey, Field
     for pod in pods:
         for service in context.list("source", "Service", pod.namespace):
             spec, name = service["spec"], service["metadata"]["name"]
-            is_ours = name.startswith("pm-")
+            is_ours = value_at(service, MADE_BY_FIELD)
             if not is_ours and spec.get("selector") and spec["selector"].items() <= pod.labels.items():
                 ports = [{key: value for key, value in port.items() if key != "nodePort"} for port in spec.get("ports") or ()]
                 kept = {key: spec[key] for key in ("selector", "publishNotReadyAddresses") if key in spec}
@@ -154,6 +154,9 @@ def _needs(context: Context, pods: Sequence[AppPod], services: Mapping[ObjectKey
     """What the objects of the app name outside the trial. An app can make its first call there long after its start."""
     inventory, assignment = inventory_of(context), read_assignment(context)
     yield from (lack for pod in pods for lack in pod.lacks)
+    yield from (f"the rights of {key.kind} {key.name}" for key in map(ObjectKey.parse, inventory.owned) if key.kind.endswith("RoleBinding"))
+    if any(pod.spec.get("dnsPolicy") in ("Default", "None") for pod in pods):
+        yield "the name servers of its `dnsPolicy`"
     known = {key.name for key in services}
     for member in (member for member in inventory.members if member.kind != "CronJob" and not is_off(member)):
         called = sorted(assignment.calls_of(ObjectKey(member.kind, member.namespace, member.name)) - {*services})

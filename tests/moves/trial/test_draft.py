@@ -21,11 +21,11 @@ DEFAULT = {"storageclass.kubernetes.io/is-default-class": "true"}
 DATA = Volume("wiki", "data", "wiki-data", "1Gi", "local-path", way="copy")
 
 
-def draft_of(*workloads, on_both=(), on_talos=(), volumes=()):
+def draft_of(*workloads, on_both=(), on_talos=(), **inventory):
     platform = [service("kube-system", "kube-dns", clusterIP="10.96.0.10"), manifest("StorageClass//local", annotations=DEFAULT, provisioner="a/b")]
     clusters = TwoClusters([*workloads, *on_both], [*platform, *workloads, *on_both, *on_talos])
     members = (Member(found["kind"], found["metadata"]["name"], 2, found["metadata"]["namespace"]) for found in workloads)
-    return read_draft(clusters.context(AppInventory((), tuple(members), (), (), "", "", volumes=volumes)), TRIAL, 5 * GIB)
+    return read_draft(clusters.context(AppInventory((), tuple(members), (), (), "", "", **inventory)), TRIAL, 5 * GIB)
 
 
 def with_container(pods=None, **container):
@@ -61,6 +61,11 @@ def test_pod_has_no_account_priority_device_or_port_of_its_node_but_pulls_with_t
     assert not [word for word in ("admin", "high", "i915", "hostPort") if word in json.dumps(draft.pods[0].spec)]
     assert draft.pods[0].spec["containers"][0]["resources"] == {"limits": {"memory": "1Gi"}}
     assert ([key.name for key in draft.settings], draft.needs) == (["login"], ("the device gpu.intel.com/i915",))
+
+
+def test_rights_and_other_name_servers_are_needs():
+    draft = draft_of(with_container({"dnsPolicy": "None"}), owned=("RoleBinding/wiki/reader",))
+    assert draft.needs == ("the rights of RoleBinding reader", "the name servers of its `dnsPolicy`")
 
 
 def test_token_of_an_account_is_not_copied():

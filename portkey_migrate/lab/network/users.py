@@ -15,6 +15,7 @@ from portkey_migrate.lab.controllers.controller import Controller, Key, is_ready
 from portkey_migrate.lab.network.connections import backends_of, call, needed_listeners
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Object
+from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.records import Records, union
 from portkey_migrate.lab.storage.volumes import written_data
 
@@ -84,7 +85,7 @@ class Callers(NamedTuple):
         return _stored(world, found.cluster, found.pod) if self.writes else Answered(found.cluster)
 
     def _is_caller(self, pod: Object) -> bool:
-        if is_relay(pod):
+        if is_relay(pod) or words_of(pod)[0]:  # the Pods of `migrate` run no code of the app
             return False
         (folder, workload), labels = self.caller, pod["metadata"].get("labels", {})
         return bool(labels[APP] == folder if APP in labels else (pod["metadata"]["namespace"], labels.get(CONTROLLER, folder)) == (folder, workload))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import signal
 import sys
 from pathlib import Path
@@ -20,6 +21,8 @@ def main() -> int:
     parser.add_argument("--world", default="portkey")
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()
+    if os.getpgrp() != os.getpid():  # the leader of a group cannot leave its terminal
+        os.setsid()  # here, because `posix_spawn` lacks this in some builds of Python, such as that of conda-forge
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for `migrate`
     world = worlds.make(options.world, options.seed)
     options.state.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -67,10 +67,10 @@ def kubeconfig(exports: dict[str, str]) -> str:
 
 
 def _spawn(argv: list[str], log: Path) -> int:
-    """Starts a process that outlives this command, without a terminal. `subprocess` expects that its caller waits for the end."""
+    """Starts a process that outlives this command. `subprocess` expects that its caller waits for the end."""
     to_log = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
     files = [(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0), (os.POSIX_SPAWN_OPEN, 1, str(log), to_log, 0o600), (os.POSIX_SPAWN_DUP2, 1, 2)]
-    return os.posix_spawn(argv[0], argv, os.environ, file_actions=files, setsid=True)
+    return os.posix_spawn(argv[0], argv, os.environ, file_actions=files)
 
 
 def _wait_until_ready(path: str, log: Path) -> None:

@@ -84,6 +84,11 @@ def test_place_name_and_time_of_a_file_decide(look, mount, path, written, verdic
     assert look(listing(f"file 10 {written} {path}"), mount=mount).verdict == verdict
 
 
+@pytest.mark.parametrize(("folder", "left", "verdict"), [("mnesia", [], "block"), ("mnesia", ["speedtest:/data/mnesia"], "ok"), ("logs", [], "ok")])
+def test_folder_in_a_claim_that_is_named_after_the_pod(look, folder, left, verdict):
+    assert look(listing(f"named /data/{folder}/rabbit@speedtest-1"), mount="claim:/data", left=left).verdict == verdict
+
+
 def test_files_that_a_sidecar_fetches_are_no_data(look):
     assert look(listing(f"file 10 {LATER} /config/a.yaml"), mount="config:/config", image="kiwigrid/k8s-sidecar:1").verdict == "ok"
 

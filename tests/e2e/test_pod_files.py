@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import tarfile
+import time
 from contextlib import ExitStack
 
 import pytest
@@ -73,6 +74,24 @@ def test_records_in_an_empty_dir_stop_a_move_and_a_rollback(case):
     leave_behind(case, error)
     case.migrate("rollback app pantry -y")
     assert case.served_by(PANTRY) == "attic"
+
+
+def test_folder_that_is_named_after_the_pod_moves_with_the_printed_hostname(case):
+    command = "[bash, -ec, 'mkdir -p /data/of/$HOSTNAME; SQLITE=/data/of/$HOSTNAME/notes.db exec /app/web.py']"
+    manifest = (CASES / "notes.yaml").read_text().replace("        env:", f"        command: {command}\n        env:")
+    case.source.kubectl("apply", "--filename=-", stdin=manifest)
+    case.start_users()
+    case.init()
+    hostname = re.search(r"`hostname: (\S+)`", refusal(case, "advance app notes -y")["fix"][0])[1]
+
+    restarted = time.time()
+    case.source.patch("/apis/apps/v1/namespaces/notes/deployments/notes", {"spec": {"template": {"spec": {"hostname": hostname}}}})
+    case.source.kubectl("rollout", "status", "--namespace=notes", "deployment/notes")
+    case.judge.wait_until_served({"notes"})
+    case.excused_outages.append((restarted, time.time()))
+    case.migrate("advance app notes --to protected -y")
+
+    assert case.faults() == []
 
 
 def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(case):

@@ -69,6 +69,8 @@ def look_into_pods(context: Context, side: str) -> CheckResult:
     if data:
         what = f"this data is in no persistent volume, and would end with its Pod: {_named(data.values())}"
         return block(what, _fix(context, [*data.values()]), value=len(data), threshold=0, cluster=side)
+    if refusals := [refusal for container in containers for refusal in _folders_named_after_pod(context, container)]:
+        return refusals[0]
     notes = {
         "these files end with their Pod": _named(finding for finding in findings if finding not in left),
         "not measured, and lost if outside of persistent volumes": _named(_unmeasured(context, containers)),
@@ -79,6 +81,17 @@ def look_into_pods(context: Context, side: str) -> CheckResult:
         return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)
     values: dict[str, Any] = {FOR_THE_QUESTION: " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
     return warn("; ".join(sentences), **values) if has_doubts else ok(sentences[0], **values)
+
+
+def _folders_named_after_pod(context: Context, container: Container) -> Iterator[CheckResult]:
+    """Such a folder is copied, but the app starts without it. RabbitMQ names its data folder after its host."""
+    for folder in container.named_after_pod:
+        parent = Finding(container, dirname(folder), 0, is_data=True)
+        if not (rules.is_scratch(folder, container.mount_of(folder)) or _is_left_behind(context, parent)):
+            what = f"{container.namespace}/{container.workload}:{folder} is named after its Pod, and the next Pod has another name"
+            keep = f"to keep that name, set `hostname: {container.pod_name}` in the template of its Pods."
+            fix = [keep, "Or, if the app does not need the folder, add to phases/migration.yaml:", *_entries([parent])]
+            yield block(what, fix, cluster=container.side)
 
 
 def _ending_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
@@ -156,10 +169,12 @@ def _fix(context: Context, findings: Sequence[Finding]) -> list[str]:
         "save it first, while nobody uses the app. Each change of the workload deletes it too:",
         *(command for finding in findings for command in _save_commands(context, finding)),
         "Then restore it into a persistent volume (docs/pod-files.md). Or, to go on without it, add to phases/migration.yaml:",
-        "leave-behind:",
-        "  pod-files:",
-        *(f"  - {json.dumps(entry)}" for entry in dict.fromkeys(finding.entry for finding in findings)),
+        *_entries(findings),
     ]
+
+
+def _entries(findings: Sequence[Finding]) -> list[str]:
+    return ["leave-behind:", "  pod-files:", *(f"  - {json.dumps(entry)}" for entry in dict.fromkeys(finding.entry for finding in findings))]
 
 
 def _save_commands(context: Context, finding: Finding) -> Iterator[str]:

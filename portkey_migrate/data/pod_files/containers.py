@@ -45,6 +45,7 @@ class Container:
     spec: Mapping[str, Any]
     files: list[File] = field(default_factory=list)
     unreadable: list[str] = field(default_factory=list)  # folders
+    named_after_pod: list[str] = field(default_factory=list)  # folders in its claims, where the next Pod will not look
     has_access: bool = True  # False: the role or this computer keeps `migrate` out, whatever the Pod is like
     has_answered: bool = False  # a shell has run in it
     problem: str = ""  # why `files` is not complete
@@ -89,7 +90,7 @@ class Container:
         lasting = [mount.folder for mount in self.mounts.values() if not mount.kind]
         script = files(__package__).joinpath("list_files.sh").read_text()
         arguments = [str(int(self.started)), "\n".join(mount.folder for mount in self.empty_dirs), "\n".join([*lasting, *skipped])]
-        command = [*self.in_container(context), "sh", "-c", script, "sh", "list_files", *arguments]
+        command = [*self.in_container(context), "sh", "-c", script, "sh", "list_files", *arguments, "\n".join(self._passed_on()), self.pod_name]
         result = context.run(command, _TIMEOUT)
         self.has_access = not re.search(r"[Ff]orbidden|kubectl: not found", result.stderr)
         if result.code == 1 and self.has_access:  # the status of `kubectl` for a lost connection too
@@ -100,11 +101,18 @@ class Container:
         lines = re.findall(r"^file (\d+) (\d+) (/.*)", result.stdout, re.MULTILINE)
         listed = {path: File(path, int(size), int(written)) for size, written, path in lines}
         self.files = [file for file in listed.values() if self._would_be_lost(file)]
+        self.named_after_pod = re.findall(r"^named (/.*)", result.stdout, re.MULTILINE)
         self.unreadable = re.findall(r"^find: '?(/.*?)'?: Permission denied", result.stderr, re.MULTILINE)
         if re.search(r"executable file.*not found", result.stderr):
             self.problem = "its image has no shell"
         elif not result.stdout.endswith("listed\n"):
             self.problem = problem_in(result.stderr) if result.code else "the list of its files is cut off"
+
+    def _passed_on(self) -> list[str]:
+        """The folders of the claims that a Pod with another name gets next."""
+        claims = {volume["name"] for volume in self.pod["spec"].get("volumes") or () if "persistentVolumeClaim" in volume}
+        mounts = self.spec.get("volumeMounts") or () if owner_of(self.pod)[0] in ("Deployment", "DaemonSet") else ()
+        return [mount["mountPath"] for mount in mounts if mount["name"] in claims and not mount.get("readOnly")]
 
     def _would_be_lost(self, file: File) -> bool:
         """A new Pod gets again what has come with the image or from an init container."""

@@ -23,6 +23,8 @@ _SCRATCH_FILE = re.compile(
 )
 _DATA_WORDS = {"data", "datadir", "appdata", "config", "db", "database", "storage", "upload", "uploads", "media", "backup", "backups"}
 _DATABASE_FILE = re.compile(r"\.(db3?|sqlite3?|duckdb|bolt|aof|mdb|ldb|sst|wt|rrd)(-wal)?$")
+_FOLDER_IN_A_HOME = re.compile(r"/(?:root|home/[^/]+)/\.(?:config/|local/share/)?([^/]+)/")
+_KEY_FILE = re.compile(r"(?<![a-z])(key|secret)s?(?![a-z])", re.IGNORECASE)
 #: Sidecars that fill a volume from ConfigMaps or from Git.
 _SYNCS_FILES = re.compile("k8s-sidecar|git-sync|config-reloader")
 
@@ -33,16 +35,24 @@ def judge(container: Container, file: File) -> Verdict:
     mount, folder = container.mount_of(file.path), dirname(file.path)
     if is_scratch(folder, mount) or _SCRATCH_FILE.search(file.path):
         return "no data"
-    if _DATABASE_FILE.search(file.path):
+    if _DATABASE_FILE.search(file.path) or _is_in_own_folder(container, file):
         return "data"
     if file.path.endswith(".rdb"):  # Redis saves this snapshot by default, also if it is only a cache
         claims = {volume["name"] for volume in container.pod["spec"].get("volumes") or () if "persistentVolumeClaim" in volume}
         return "data" if any(used["name"] in claims for used in container.spec.get("volumeMounts") or ()) else "doubtful"
     is_at_data_place = is_data_volume(mount) or folder.split("/")[1] in _DATA_WORDS
     is_rendered = not is_at_data_place and (container.is_from_start(file) or "etc" in folder.split("/"))
-    if is_rendered or is_synced(container, mount):
+    if is_synced(container, mount):
         return "no data"
+    if is_rendered:  # the next start would make another key
+        return "doubtful" if _KEY_FILE.search(basename(file.path)) else "no data"
     return "data" if mount.kind != OWN_FILES or data_folder(folder) else "doubtful"
+
+
+def _is_in_own_folder(container: Container, file: File) -> bool:
+    """Whether a file is where its program keeps things in a home folder. n8n makes the key to its database there, at its first start."""
+    found = _FOLDER_IN_A_HOME.match(file.path)
+    return found is not None and found[1].lower() in (container.workload, *re.split(r"[/:@]", container.spec["image"]))
 
 
 def is_scratch(folder: str, mount: Mount) -> bool:

@@ -14,6 +14,7 @@ from portkey_migrate.lab.app_facts import APP, Facts, is_relay
 from portkey_migrate.lab.controllers.controller import is_active
 from portkey_migrate.lab.initial_objects import OTHER_USERS
 from portkey_migrate.lab.objects.store import Object
+from portkey_migrate.lab.programs.program import words_of
 from portkey_migrate.lab.storage.ceph import WritePeriod
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.chart import is_part_of
@@ -141,7 +142,7 @@ class SingleApps:
         """Whether a cluster runs the app now."""
         labels = self.labels[folder].items()
         for pod in world.store.list(cluster, "Pod", folder):
-            is_helper = "volsync.backube/owner" in pod["metadata"].get("labels", {}) or is_relay(pod)
+            is_helper = "volsync.backube/owner" in pod["metadata"].get("labels", {}) or is_relay(pod) or words_of(pod)[0]
             runs = pod["status"].get("phase") == "Running" and world.environment.runs_containers(cluster, pod["spec"].get("nodeName", ""))
             if runs and not is_helper and labels <= pod["metadata"].get("labels", {}).items():
                 return True

@@ -79,6 +79,7 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     assert "The trial of app/notes failed" in output
     assert "container web ended with status 3" in output
     assert "no licence for this machine" in output
+    assert "copied while it ran" in output
 
     assert "Claim notes/notes was empty, because it holds" in case.migrate("try app notes -y --copy-up-to 1Ki")
 
@@ -90,6 +91,7 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     assert "list of trusted proxies" in output
 
     assert case.json("status app notes")["apps"][0]["trial"] == {"result": "failed", "startSeconds": None}
+    assert "did not work in its last trial" in case.migrate("advance app notes --no-input", status=2)
     wait_for("the end of the volumes", lambda: leftovers(case) == before)
     assert case.faults() == []
 

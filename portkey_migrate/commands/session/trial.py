@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, Refused, Unreachable, Usage
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.model.trials import FAILED, JUDGING_STEP, PASSED, TRIAL, TrialResult, trial_task
+from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, TRIAL, TrialResult, trial_task
 from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.journal.rows import Subject, Transition
@@ -116,7 +116,8 @@ class Trial:
             lines = (f"{headline}.", *findings, state, *kept, f"Next, switch users over to Talos: migrate advance {self.app}")
             return Outcome(self.app, "prepared", lines=lines, details={"trial": details})
         hints = [f"migrate try {self.app} --keep (leaves it running)"] if forwards is None else []
-        hints += [f"migrate try {self.app} (after a fix)" if result.outcome == FAILED else f"migrate advance {self.app} (moves it all the same)"]
+        has_worked = result.start_seconds is not None
+        hints += [f"migrate advance {self.app} (moves it all the same)" if has_worked else f"migrate try {self.app} (after a fix)"]
         error = Refused(headline, why=" ".join(findings), safe=state, hint=" | ".join(hints), log_excerpts=logs)
         return Outcome(self.app, "prepared", error.exit, tuple(kept), error, details={"trial": details})
 
@@ -133,11 +134,11 @@ def with_proposal(outcome: Outcome, transitions: Transitions) -> Outcome:
 
 
 def _logs(context: Context, draft: Draft) -> Iterator[LogExcerpt]:
-    """Of the containers that are not ready. If all are, the app answers wrongly, and any of them can say why."""
+    """Of the containers that are not ready. If these say nothing, or the app answers wrongly, any other one can say why."""
     pods = context.list("target", "Pod", draft.namespace)
     failing = [log for pod in pods for log in log_excerpts(context, Ref("target", "Pod", draft.namespace, pod["metadata"]["name"]), [pod])]
     yield from failing
-    for pod in () if failing else draft.pods:
+    for pod in () if any(log.lines for log in failing) else draft.pods:
         for container in pod.spec["containers"]:
             if lines := kube_of(context, "target").log_end(namespace=draft.namespace, pod=pod.name, container=container["name"])["lines"]:
                 yield LogExcerpt(f"container {container['name']} of Pod {pod.name}", tuple(lines))

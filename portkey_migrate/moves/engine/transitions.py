@@ -95,6 +95,7 @@ class Transitions:
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
         self.execution.refuse_while_others_unfinished(subject, goal)
         self.remove_trial(id_)
+        self._report_failed_trial(subject)
         while subject.state != goal:
             clock = self.subjects.ports.clock
             if subject.soak_until is not None and 0 < (left := (subject.soak_until - clock.now()).total_seconds()) <= _AWAITED_SOAK:
@@ -109,6 +110,12 @@ class Transitions:
         planned = method_text(plan.method_of(subject.id), plan.strategy_of(subject.id))
         if planned not in ("", recorded) and subject.method != ADOPTED:
             self.say({"event": "method", "subject": subject.id, "in_plan": planned, "recorded": recorded})
+
+    def _report_failed_trial(self, subject: Subject) -> None:
+        """The question before the downtime says it too, but `-y` does not show that."""
+        trial = self.subjects.journal.latest_trials().get(subject.id) if subject.state == self.subjects.full_lifecycle(subject).prepared else None
+        if trial is not None and trial.result is not None and trial.result.start_seconds is None:
+            self.say({"event": "note", "text": f"Warning: {subject.id} did not work in its last trial. {trial.result.findings[0]}"})
 
     def _report_shorter_soak(self, subject: Subject) -> None:
         """The end of a soak is recorded when it begins. An app cannot move again by itself if all have moved at once."""

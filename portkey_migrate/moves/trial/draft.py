@@ -110,9 +110,13 @@ def _pods(context: Context) -> Iterator[AppPod]:
 
 def _refuse_privileges(pods: Sequence[AppPod]) -> None:
     for pod in (pod for pod in pods if needs_privileged(pod.spec)):
-        shared = [key for key in ("hostNetwork", "hostPID", "hostIPC") if pod.spec.get(key)]
-        what = f"has `{shared[0]}`" if shared else "is privileged, or has a capability that the profile `baseline` forbids"
-        raise Blocked(f"Pod {pod.name} {what}, so it cannot be cut off")
+        rights = [container.get("securityContext") or {} for container in containers_of(pod.spec)]
+        reasons = [
+            *(f"has `{key}`" for key in ("hostNetwork", "hostPID", "hostIPC") if pod.spec.get(key)),
+            *("is privileged" for own in rights if own.get("privileged")),
+            f"adds the capabilities {', '.join(name for own in rights for name in value_at(own, 'capabilities.add') or ())}",
+        ]
+        raise Blocked(f"Pod {pod.name} {reasons[0]}, so it cannot be cut off")
 
 
 def _refuse_equal_names(keys: Sequence[ObjectKey]) -> None:

@@ -17,16 +17,16 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.model.trials import JUDGING_STEP
+from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.moves.trial.isolation import DNS_PORT, Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
 from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
-from portkey_migrate.moves.trial.volumes import STARTS_EMPTY
+from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
 
@@ -250,7 +250,7 @@ class JudgeTrial(_OfObject):
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
             return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **_EACH_SECOND)
-        return ok(result.outcome, **asdict(result))
+        return CheckResult("ok" if result.outcome == PASSED else "warn", asdict(result), result.outcome)
 
     def _sighting(self, context: Context, seconds: float, pods: Mapping[str, Pod], reports: Mapping[str, Mapping[str, Any]]) -> Sighting:
         answers = reports[ASKER]["answers"]
@@ -273,7 +273,12 @@ class JudgeTrial(_OfObject):
 
     def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:
         networks = [networks_of_nodes(context, side) for side in ("source", "target")]
-        causes = (explain_refusal(self.places[place].of_route, answer["status"], *networks) for place, answer in answers.items())
+        causes = [explain_refusal(self.places[place].of_route, answer["status"], *networks) for place, answer in answers.items()]
+        inventory = context.migration.recorded(tried_app(context.subject))
+        named = inventory.network_needs.cluster_ips if isinstance(inventory, AppInventory) else {}
+        causes += [f"Its settings name {address}, which Service {service} has only on K3s" for address, service in named.items()]
+        if not any(causes) and any(change.ref.kind == CLAIM for change in context.changes.values()):
+            causes.append("Its data was copied while it ran, with any lock file or unfinished write")
         return [*dict.fromkeys(filter(None, causes))]
 
     def _outside(self, context: Context, calls: Sequence[str]) -> list[str]:

@@ -51,7 +51,7 @@ class Sighting:
     unready: Sequence[str] = ()  # for each Pod that is not ready, what Kubernetes says
     is_hopeless: bool = False  # one of them will not get ready
     answers: Sequence[tuple[str, Expected, Answer]] = ()  # with the name of each place
-    causes: Sequence[str] = ()  # the likely ones, of answers that differ
+    causes: Sequence[str] = ()  # what could explain a failure
     calls: Sequence[str] = ()  # whom it has tried to reach outside
     needs: Sequence[str] = ()  # what its settings name outside, and what its Pods lack
     empty: Sequence[str] = ()  # a sentence for each volume without a copy
@@ -83,7 +83,7 @@ def verdict(seen: Sighting, patience: float) -> TrialResult | None:
         *([f"A trial lacks {listed(seen.needs, 8)}"] if seen.needs else []),
     ]
     if problems:
-        problems = [*problems, *([f"A move would give up after {duration(patience)}"] if seen.seconds >= limit else [])]
+        problems = [*problems, *([f"With its `outage`, a move would begin to roll back after {duration(patience)}"] if seen.seconds >= limit else [])]
         return TrialResult(INCONCLUSIVE if doubts or seen.empty else FAILED, None, (*problems, *seen.causes, *doubts, *seen.empty))
     doubts += [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
     alike = [place for place, expected, answer in seen.answers if expected.compare(answer.status) == "alike"]

@@ -114,7 +114,7 @@ def test_what_its_settings_name_outside_is_a_need(setting, needs):
     [
         ([with_container({"hostNetwork": True})], "has `hostNetwork`"),
         ([with_container(securityContext={"privileged": True})], "is privileged"),
-        ([with_container(securityContext={"capabilities": {"add": ["NET_ADMIN"]}})], "capability"),
+        ([with_container(securityContext={"capabilities": {"add": ["NET_ADMIN"]}})], "NET_ADMIN"),
         ([workload("CronJob/wiki/mail")], "neither CronJobs nor operators"),
         ([workload("Deployment/wiki/web"), workload("Deployment/other/web")], "only one namespace"),
     ],

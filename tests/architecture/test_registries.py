@@ -42,6 +42,11 @@ def test_step_is_a_documented_dataclass(kind: str) -> None:
     assert not (step.__doc__ or "").startswith(f"{step.__name__}(")
 
 
+def test_each_step_says_what_it_wants():
+    """`migrate plan` asks for that, also of a step that computes its change in another way. Two only mark a place in a recipe."""
+    assert [kind for kind, step in registry.STEPS.items() if step.desired is Step.desired] == ["add-stand-ins", "remove-stand-ins"]
+
+
 @pytest.mark.parametrize("name", formats.names())
 def test_format_renders_the_status_without_a_journal(name: str) -> None:
     """There are no subjects yet, so `-o name` has nothing to print."""

@@ -78,7 +78,7 @@ def look(clusters):  # noqa: F811 - a fixture
         ("", "/tmp/data/work.db", LATER, "ok"),  # noqa: S108 - a path in a container
         ("", "/data/app.log.1", LATER, "ok"),
         ("", "/home/node/.app/config", AT_START, "block"),
-        ("", "/root/.config/app/settings", AT_START, "block"),
+        ("", "/home/node/.config/app/settings", AT_START, "block"),
         ("", "/home/node/.pm2/state", AT_START, "ok"),
         ("", "/app/backend/.web_secret_key", AT_START, "warn"),
         ("", "/app/keyboard.js", AT_START, "ok"),

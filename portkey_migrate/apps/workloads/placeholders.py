@@ -64,11 +64,14 @@ class MakePlaceholder(_OfPlaceholder):
     is_deleted_soon = True
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
 
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        return {MADE_BY_FIELD: context.key}
+
     def first_change(self, observed: Observation, context: Context) -> Change:
         if observed.object is not None:  # of a rollback that another one has replaced
             return Change(self.ref(context), {}, {})
         pod, _ = self._admitted_pod(context)
-        return Change(self.ref(context), None, {MADE_BY_FIELD: context.key} if pod else None, pod)
+        return Change(self.ref(context), None, self.desired(observed, context) if pod else None, pod)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.before is None and change.is_noop:

@@ -88,13 +88,13 @@ def reach(outside: list[str], dns: str) -> None:
     """Says again and again which addresses this Pod reaches."""
     while True:
         is_cut_off(outside, dns)
-        time.sleep(1)
+        time.sleep(1)  # `migrate` reads the last line once a second
 
 
 def watch(outside: list[str], dns: str) -> None:
     """Lets the app in this Pod start once it is cut off, and then says whom it tries to call."""
     while not is_cut_off(outside, dns):
-        time.sleep(1)
+        time.sleep(1)  # nothing tells a Pod when a policy has reached it
     _CUT_OFF.touch()
     began, calls = time.time(), set[str]()
     _say(began=began, calls=[])
@@ -102,13 +102,13 @@ def watch(outside: list[str], dns: str) -> None:
         if (new := set(unanswered_calls()) - calls) and len(calls) < _MOST_CALLS:
             calls |= new
             _say(began=began, calls=sorted(calls))
-        time.sleep(0.2)
+        time.sleep(0.2)  # the table has a call only until the app gives it up
 
 
 def hold() -> None:
     """The startup probe of `watch`. Until it ends, the kubelet starts no other container of the Pod."""
     while not _CUT_OFF.exists():
-        time.sleep(0.1)
+        time.sleep(0.1)  # this pause counts towards the measured start
 
 
 def ask(requests: Mapping[str, Mapping[str, Any]]) -> None:
@@ -119,7 +119,7 @@ def ask(requests: Mapping[str, Mapping[str, Any]]) -> None:
             answer, earlier = answer_at(**request), answers.get(place, {})
             answers[place] = {**answer, "since": earlier["since"] if earlier.get("status") == answer["status"] else time.time()}
         _say(answers=answers)
-        time.sleep(1)
+        time.sleep(1)  # more requests would slow down an app that is starting
 
 
 if __name__ == "__main__":

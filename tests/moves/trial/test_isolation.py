@@ -1,0 +1,30 @@
+"""No code of a tried app runs without the policy. tests/e2e/test_trials.py shows that on Cilium, but in no sample."""
+
+from portkey_migrate.core.model import Change
+from portkey_migrate.moves.trial.isolation import Isolation
+from portkey_migrate.moves.trial.pods import PROBE, behind_probe
+from portkey_migrate.moves.trial.steps import RemoveFromTrial
+from tests.support.manifests import manifest
+from tests.support.two_clusters import TwoClusters
+
+ISOLATION = Isolation({"192.0.2.1:6443": "the API server of K3s"}, "10.96.0.10:53", {"k8s-app": "kube-dns"})
+
+
+def test_probe_holds_back_even_the_init_containers_of_the_app():
+    first, second = behind_probe({"initContainers": [{"name": "greet"}]}, "python", ISOLATION.settings)["initContainers"]
+    assert (first["name"], second["name"]) == (PROBE, "greet")
+    assert "hold" in first["startupProbe"]["exec"]["command"]
+
+
+def test_policy_lets_each_pod_reach_only_its_namespace_and_dns():
+    policy = ISOLATION.policy
+    own, dns = policy["egress"]
+    assert (policy["podSelector"], policy["policyTypes"], own) == ({}, ["Ingress", "Egress"], {"to": [{"podSelector": {}}]})
+    assert {port["port"] for port in dns["ports"]} == {53}
+
+
+def test_removal_waits_for_a_pod_that_is_still_ending():
+    pod, step = manifest("Pod/pm-try-wiki/wiki"), RemoveFromTrial("pm-try-wiki", "Pod", "wiki")
+    pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    contexts = [TwoClusters([], on_talos).context() for on_talos in ([pod], [])]
+    assert [step.verify(Change(step.ref(context), {}, None), context).verdict for context in contexts] == ["not-yet", "ok"]

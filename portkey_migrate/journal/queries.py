@@ -67,9 +67,12 @@ class Queries:
         """In the plan's order. Subjects that are no longer in the plan come last."""
         return self._select(Subject, statements.SUBJECTS)
 
-    def subjects_that_may_change(self, name: str) -> list[Subject]:
-        """The subjects with a change that mentions this name of an object, in the order of `subjects`. No other subject has changed the object."""
-        return self._select(Subject, statements.SUBJECTS_WITH_TEXT_IN_A_CHANGE, its_text=text(name))
+    def subjects_that_may_change(self, *names: str) -> list[Subject]:
+        """The subjects that have changed an object with one of these names, or in a namespace with one, in the order of `subjects`.
+
+        The query reads every change of the journal, so ask for all names at once.
+        """
+        return self._select(Subject, statements.SUBJECTS_THAT_CHANGE_A_NAME, its_names=text(sorted(set(names)))) if names else []
 
     def open_transition(self, subject_id: str) -> Transition | None:
         """The unfinished transition of a subject, also if it is parked."""

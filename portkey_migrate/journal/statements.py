@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from sqlalchemy import ColumnElement, Integer, Select
 from sqlalchemy.dialects import sqlite
-from sqlmodel import and_, bindparam, case, cast, col, delete, func, insert, select, text, update
+from sqlmodel import and_, bindparam, case, cast, col, delete, func, insert, or_, select, text, update
 
 from portkey_migrate.journal.rows import PINS_USED_BY, CheckRecord, Pin, R, Row, Subject, Transition, column_names
 from portkey_migrate.journal.tables import CheckResults, Lock, Made, Meta, Pins, RollbackRecipes, Rows, Subjects, Table, Transitions
@@ -106,9 +106,11 @@ _ROW = _its(Rows.transition, Rows.n)
 _UPDATE_ATTEMPT = update(Rows).where(_ROW, _its(Rows.attempt))
 ROW: Final = _select(Rows, Row).where(_ROW)
 ROWS: Final = _select(Rows, Row).where(_its(Rows.transition)).order_by(col(Rows.n))
-SUBJECTS_WITH_TEXT_IN_A_CHANGE: Final = SUBJECTS.where(
+_NAMES = select(func.json_each(bindparam("its_names")).table_valued("value").c.value)
+_CHANGES_A_NAME = or_(func.json_extract(Rows.change, "$.ref[2]").in_(_NAMES), func.json_extract(Rows.change, "$.ref[3]").in_(_NAMES))
+SUBJECTS_THAT_CHANGE_A_NAME: Final = SUBJECTS.where(
     (col(Subjects.kind) + "/" + Subjects.name).in_(
-        select(Transitions.subject).join(Rows, col(Rows.transition) == Transitions.id).where(func.instr(Rows.change, bindparam("its_text")) > 0)
+        select(Transitions.subject).join(Rows, col(Rows.transition) == Transitions.id).where(_CHANGES_A_NAME)
     )
 )
 ADD_ROW: Final = insert(Rows).values(attempt=0, sent_under="", reply="")

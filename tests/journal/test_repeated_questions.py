@@ -47,3 +47,12 @@ def test_only_subjects_whose_changes_mention_an_object_are_its_possible_users(jo
         journal.attempt(journal.rows(begin(journal, subject=f"app/{app}").id)[0], change, (change.inverse,), "1")
     assert [subject.id for subject in journal.subjects_that_may_change("common")] == ["app/a"]
     assert [subject.id for subject in journal.subjects_that_may_change("home")] == ["app/a", "app/b"]
+
+
+def test_users_of_many_objects_are_found_in_one_pass_through_the_rows(journal, begin):
+    journal.attempt(journal.rows(begin(journal).id)[0], CHANGE, (CHANGE.inverse,), "1")
+    statements = []
+    journal._commits.db.set_trace_callback(statements.append)
+    names = [f"stand-in-{number}" for number in range(40_000)]  # more than SQLite takes as parameters
+    assert [subject.id for subject in journal.subjects_that_may_change(*names, CHANGE.ref.name)] == ["app/a"]
+    assert len(statements) == 1

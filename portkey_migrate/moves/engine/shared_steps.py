@@ -121,9 +121,9 @@ class SharedSteps:
 
     def _peers(self, subject_id: str, refs: Sequence[Ref]) -> list[Subject]:
         """The subjects of this one's kind that may have a step on one of the objects. Reading all others would lengthen a downtime with each app."""
-        names, kind = dict.fromkeys(ref.name for ref in refs), subject_id.partition("/")[0]
-        found = {subject.id: subject for name in names for subject in self.journal.subjects_that_may_change(name)}
-        return [subject for subject in found.values() if subject.kind == kind or subject.method == REFRESH]
+        kind = subject_id.partition("/")[0]
+        found = self.journal.subjects_that_may_change(*(ref.name for ref in refs))
+        return [subject for subject in found if subject.kind == kind or subject.method == REFRESH]
 
     def _rows(self, transition: Transition) -> Sequence[Row]:
         if transition.ended is None:

@@ -62,6 +62,20 @@ def test_app_with_a_database_passes_on_its_data_and_the_move_has_nothing_of_the_
 
 
 @with_policies
+def test_kept_trial_of_a_forgotten_app_is_named_and_removed(case):
+    case.source.kubectl("apply", f"--filename={CASES / 'blog.yaml'}")
+    case.source.wait_for_workloads("blog")
+    case.init()
+    case.migrate("advance app blog -y")
+    case.migrate("try app blog --keep -y")
+    case.source.kubectl("delete", "namespace", "blog")
+
+    assert "Its trial stays on Talos" in case.migrate("forget app blog --confirm home")
+    assert "Talos, trial: app/blog" in case.migrate("finish --confirm home")
+    assert "namespace/pm-try-blog" not in leftovers(case)
+
+
+@with_policies
 def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     """The app reads from its volume how it behaves on Talos."""
     script = (

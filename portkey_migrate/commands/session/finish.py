@@ -168,6 +168,7 @@ class Finisher:
     def _ending(self, changes: Sequence[Ref], context: Context) -> Ending:
         removed = [
             *(Listed(_PLACES[ref.system], _what(ref), _name(ref)) for ref in changes if ref.system != "talos"),
+            *(Listed(_TALOS, "trial", app) for app, trial in self.journal.latest_trials().items() if trial.is_left),
             Listed("each cluster that answers", "in kube-system", "the Lease and the copy of the journal"),
             *(Listed(_HERE, _FOLDERS[folder.name], str(folder)) for folder in self._folders()),
         ]

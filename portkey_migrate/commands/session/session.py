@@ -166,7 +166,9 @@ class Session:
         if subject.state != FORGOTTEN:
             Forget(subjects.full_lifecycle(subject), subject, FORGOTTEN, self.transitions.execution).fire()
         mark_restored(self.journal, id_)
-        return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}",)))
+        trial = self.journal.latest_trials().get(id_)
+        of_trial = ["Its trial stays on Talos until `migrate finish` removes it."] if trial is not None and trial.is_left else []
+        return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}", *of_trial)))
 
     def try_app(self, id_: str, *, keep: bool, limit: int) -> Outcome:
         """Starts a prepared app on Talos for a test. `limit`: the bytes up to which a volume is copied."""

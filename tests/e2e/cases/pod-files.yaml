@@ -53,6 +53,9 @@ spec:
       - name: own-files
         image: ghcr.io/home/web:1
         command: [sh, -c, 'mkdir "/app/my notes"; echo own >"/app/my notes/notes.sqlite"; sleep inf']
+      - name: home-folder
+        image: ghcr.io/home/flows:1
+        command: [sh, -c, 'mkdir -p /home/node/.flows; echo key >/home/node/.flows/config; sleep inf']
       - name: image-volume # it covers a folder of the claim
         image: declares-volume:1
         command: [sh, -c, 'echo safe >/srv/safe.db; echo covered >/srv/data/records; sleep inf']

@@ -1,16 +1,20 @@
 """A home with one machine moves to real Talos in one evening: export, conversion, bootstrap, platform and restore, while users write."""
 
 import json
+import shutil
 import stat
 
 import pytest
 
+from tests.e2e.case import CASES
 from tests.e2e.home import K3S_ADDRESS, Home
 from tests.e2e.releases import CUSTOM_DNS, helm, stopped_chart
 from tests.e2e.site import hardware
 from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.talos_machine import TalosMachine
 from tests.e2e.site.talos_root import FIRST_ID
 from tests.e2e.site.waiting import wait_for
+from tests.e2e.talos_page import follow
 
 REST_SERVER = f"{COMPUTER}:8000"
 
@@ -22,6 +26,13 @@ def home(tmp_path, installed, site, machine):
     yield home
     home.close()
     site.computer.stop("rest-server")
+
+
+@pytest.fixture
+def spare_machine(site):
+    machine = site.add_machine("annex", "192.168.1.139")
+    yield machine
+    machine.remove()
 
 
 def assert_that_preflight_names_what_talos_would_lack(home, host):
@@ -44,7 +55,31 @@ def assert_that_preflight_names_what_talos_would_lack(home, host):
     host.find_disks()
 
 
-def test_one_machine_moves_in_one_evening_and_no_write_is_lost(home, machine, tmp_path):
+def assert_that_the_owner_can_go_on_without_migrate(home, machine, spare_machine):
+    """The written page gives the running configuration, renews the credentials, and adds a worker on which an app with a volume runs."""
+    home.stop_users()
+    shutil.rmtree(home.folder / "state")
+    folder, credentials = home.folder / "talos/machines", next(home.home.rglob("talosconfig")).parent
+    assert "unknown" not in (folder / "README.md").read_text()
+    assert "No changes" in follow(folder, home.environment, machine.name)
+    for name in ("talosconfig", "kubeconfig"):
+        (credentials / name).unlink()
+    follow(folder, home.environment, "Renew your access")
+
+    talos = TalosMachine(spare_machine, [hardware.empty_disk()])
+    home.target.nodes.append(talos)
+    talos.start_from_iso()
+    blanks = {"its-name": "annex", "its-address": spare_machine.address, "its-hardware-address": spare_machine.mac, "its-disk": talos.disks[0].name}
+    assert spare_machine.mac in follow(folder, home.environment, "Add a machine", "As a worker", blanks=blanks)
+    as_owner = f"--kubeconfig={credentials / 'kubeconfig'}"
+    wait_for("the new node", lambda: home.target.kubectl(as_owner, "wait", "--for=condition=Ready", "node/annex"))
+    home.target.kubectl("cordon", machine.name)
+    home.target.kubectl("apply", f"--filename={CASES / 'notes.yaml'}")
+    wait_for("an app on the new node", lambda: home.target.kubectl("wait", "--for=condition=Available", "--namespace=notes", "deployment/notes"))
+    assert any(talos.var.glob("mnt/local-path-provisioner/*notes*"))
+
+
+def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, home, machine, tmp_path):
     home.deploy("files.yaml", "quiet.yaml", "wiki.yaml")
     wait_for("the end of the Jobs", lambda: not home.source.get("/apis/batch/v1/jobs")["items"])
     chart = stopped_chart(tmp_path, "metrics-server", "registry.k8s.io/metrics-server/metrics-server:v0.8.0")
@@ -88,3 +123,9 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(home, machine, tm
     home.source.kubeconfig.unlink()
     home.migrate("guard")
     assert home.faults() == []
+
+    report = " ".join((home.folder / "state/closing-report.md").read_text().split())
+    for warning in ("No second copy of Talos", "no backup by VolSync was found: "):
+        assert (warning in ending, warning in report) == (True, True)
+    assert "none was changed" in home.migrate("talos")
+    assert_that_the_owner_can_go_on_without_migrate(home, machine, spare_machine)

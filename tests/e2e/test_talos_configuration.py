@@ -1,24 +1,29 @@
 """The real talosctl makes and validates the machine configurations. It needs no machine and no network for that."""
 
 import json
+import os
 import subprocess
 from dataclasses import replace
 
 import pytest
 import yaml
 
+from portkey_migrate.commands.session.talos_files import write_folder
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.machines.talos.patch_files import Machine
 from portkey_migrate.machines.talos.steps import MakeSecrets
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.talos import existing_volumes, network
 from portkey_migrate.systems.talos.configuration import Setup, installer_of
 from portkey_migrate.systems.talos.install_disk import own_install
 from tests.e2e import programs
+from tests.e2e.talos_page import by_name, follow
 from tests.machines.talos.conftest import Home
 
 pytestmark = pytest.mark.world("subprocess")
+UUID = "7d1f3c52-9a0e-4b6d-8c27-5e4a1b90f3db"
 EARLIER = "v1.12.3"  # its talosctl is a later release of 1.12
 
 
@@ -85,7 +90,7 @@ def test_own_configuration_names_its_disk_and_takes_an_address_and_a_data_disk(o
     file = give_own_configuration(operator)
     assert own_install(operator.plan.nodes["metal2"], operator.plan.home)["disk"] == "/dev/sda"
     address = network.virtual_address_patch("192.168.0.100", "eth0", [*yaml.safe_load_all(file.read_text())])
-    disk = existing_volumes.patch("7d1f3c52-9a0e-4b6d-8c27-5e4a1b90f3db", version, mounted=True)
+    disk = existing_volumes.patch(UUID, version, mounted=True)
     patched = run(["talosctl", "machineconfig", "patch", file, "--patch", address, "--patch", disk, "--output", file], 60)
     assert (patched.stderr, validated(operator).message) == ("", "valid for metal2")
 
@@ -161,3 +166,51 @@ def test_cluster_that_exists_needs_its_secrets(operator):
     operator.systems["target"] = object()
     result = registry.check_by_id("talos-secrets-fit").run(operator.context("metal3"))
     assert (result.verdict, "the Talos cluster that exists already" in result.message) == ("block", True)
+
+
+def test_written_files_give_the_configuration_of_each_machine(operator, version):
+    """metal2 has another installer, and a patch of the owner that replaces a part of that of `migrate`."""
+    patch(
+        operator, {"machine": {"certSANs": ["own.lan"], "kubelet": {"extraMounts": [{"destination": "/var/lib/longhorn", "source": "/var/mnt/a"}]}}}
+    )
+    operator.run(MakeSecrets())
+    machines = [
+        Machine(Setup.of(node, operator.plan, address=f"{operator.addresses[name]}/24", mac=operator.macs[node.vm], disk="/dev/vdb"))
+        for name, node in operator.plan.nodes.items()
+    ]
+    machines[1] = Machine(replace(machines[1].setup, installer=f"registry.example/installer:{version}"), [UUID], "192.168.0.100")
+    folder, talos = operator.folder / "the owner's" / "machines", operator.systems["talos"]
+    talos.access("192.168.0.11")
+
+    write_folder(folder, machines, operator.plan, operator.credentials)
+
+    for machine in machines:
+        applied = talos.configuration(machine.setup)
+        if machine.data_disks:
+            later = [
+                "--patch",
+                existing_volumes.patch(UUID, version, mounted=True),
+                "--patch",
+                network.virtual_address_patch("192.168.0.100", "net0"),
+            ]
+            applied = run(["talosctl", "machineconfig", "patch", "/dev/stdin", *later], 60, applied).stdout
+        follow(folder, os.environ, machine.setup.name, blanks={"talosctl apply-config": "true"})
+        assert by_name((operator.credentials / f"node-{machine.setup.name}.yaml").read_text()) == by_name(applied)
+
+    blanks = {
+        "its-name": "123",
+        "its-address": "192.168.0.15",
+        "its-hardware-address": "02:00:00:00:00:15",
+        "its-disk": "sda",
+        "talosctl get": "true",
+    }
+    blanks['apply-config --insecure --nodes "$ADDRESS" \\\n  --file'] = "validate --mode metal --config"
+    for heading, has_address in (("As a worker", False), ("As a control plane", True)):
+        assert "is valid" in follow(folder, os.environ, "Add a machine", heading, blanks=blanks)
+        new = (operator.credentials / "node-123.yaml").read_text()
+        assert ("192.168.0.100" in new, "own.lan" in new, UUID in new, "<" in new) == (has_address, False, False, False)
+
+    follow(folder, os.environ, "Upgrade Talos", "Upgrade Kubernetes", blanks={"--nodes": "--help --nodes"})  # talosctl knows each option
+    described = json.loads(run(["talosctl", "config", "info", "--output=json", "--talosconfig", operator.credentials / "talosconfig"], 60).stdout)
+    assert described["endpoints"] == ["192.168.0.11", "192.168.0.12"]
+    assert f"| `talosctl` | {described['certNotAfter'][:10]} |" in (folder / "README.md").read_text()

@@ -13,6 +13,7 @@ from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.ending import AppAtTheEnd, Ending, Listed
+from portkey_migrate.commands.session import talos_files
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.end_of_k3s import finish_has_begun, is_finished
 from portkey_migrate.core.cluster.context import Context
@@ -33,6 +34,7 @@ from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps
 from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.moves.finish.recipe import DISKS, refs_of
+from portkey_migrate.moves.finish.single_copies import single_copies
 from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
@@ -116,8 +118,16 @@ class Finisher:
             state_files.replace(report, formats.render(ending, "markdown", Terminal()).encode())
             for folder in self._folders():
                 shutil.rmtree(folder)
-        lines = (_FINISHED, *(f"Warning: {warning}." for warning in ending.warnings), f"What was removed and what stays: {report}")
-        return Outcome(FINISH_TASK, "done", lines=lines)
+        warnings = (f"Warning: {warning}." for warning in ending.warnings)
+        return Outcome(FINISH_TASK, "done", lines=(_FINISHED, *warnings, f"What was removed and what stays: {report}", *self._write_talos_files()))
+
+    def _write_talos_files(self) -> list[str]:
+        """Returns the lines for the operator. The migration is finished also if the files cannot be written."""
+        try:
+            page = talos_files.write(self.subjects, self.connections, self.state)
+        except MigrateError as error:
+            return [f"Warning: {error.what}. Before you delete {self.state}, run: migrate talos"]
+        return [*(f"Warning: {note}." for note in page.notes), f"How to add and upgrade machines: {page.readme}"] if page is not None else []
 
     # ---- the list ----
 
@@ -131,7 +141,7 @@ class Finisher:
             statements.append(f"The rest of these phases will not run: {listed(phases, _SHOWN)}")
         if "source" not in context.sides and any(ref.system == "talos" for ref in refs_of(context.copies)):
             statements.append(f"K3s must not start again, because it would also claim {taken_over_address(self.plan)}")
-        return ending._replace(warnings=(*ending.warnings, *statements))
+        return ending._replace(warnings=tuple(dict.fromkeys((*ending.warnings, *statements))))
 
     def _only_copies(self, context: Context) -> Iterator[str]:
         """A move keeps files on Talos only if K3s has never had them."""
@@ -176,7 +186,8 @@ class Finisher:
         apps = self._apps()
         machines = tuple(name for name in self.plan.nodes if self.subjects.recorded_method(self.subjects.find(f"node/{name}")))
         stays = tuple(dict.fromkeys(self._what_stays(changes, context)))
-        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, tuple(self._broken(apps)))
+        warnings = (*self._broken(apps), *single_copies(context))
+        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings)
 
     def _apps(self) -> list[Subject]:
         """Those that were moved or forgotten."""

@@ -122,6 +122,7 @@ class MachineSettings:
     bridge: str = "vmbr0"  # the network bridge of a new VM; the installer of Proxmox creates this one
     vlan: int = 0  # the VLAN tag of a new VM; 0: none
     patches: tuple[str, ...] = ()  # files with patches for the machine configuration, relative to the folder that holds phases/
+    common_patches: tuple[str, ...] = ()  # those of them that the plan gives to all machines
 
 
 @dataclass(frozen=True)

@@ -391,7 +391,7 @@ def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) ->
         agent=entry.agent,
         new=entry.new.model_dump() if entry.new else None,
         where=_where(doc, ("nodes", name)),
-        machine=MachineSettings(**settings),
+        machine=MachineSettings(**settings, common_patches=tuple(defaults.patches or ())),
         mac=entry.mac or "",
         install_disk=entry.install_disk or "",
         config=entry.config or "",

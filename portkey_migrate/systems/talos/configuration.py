@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from ipaddress import ip_network
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,11 +16,11 @@ from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.systems.talos import network
-from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
+from portkey_migrate.systems.talos.documents import Document, documents_in, documents_of, merged, sets_time
 from portkey_migrate.systems.talos.existing_volumes import mount_options
 
 #: The name of the main card in the configuration. A link keeps it even if Linux gives it another name.
-_LINK = "net0"
+MAIN_LINK = "net0"
 #: The newest form of the configuration that has the fields of `Setup.patch`. Later versions of Talos read it too (facts/talos#talos-114).
 _CONTRACT = "v1.13"
 #: The ID that the Image Factory gives to a schematic without extensions.
@@ -86,48 +85,78 @@ class Setup:
     def endpoint(self) -> str:
         return f"https://{self.vip}:6443"
 
+    @property
+    def ip(self) -> str:
+        return self.address.partition("/")[0]
+
+    @property
+    def contract(self) -> str:
+        """The version of Talos whose form and defaults the configuration has."""
+        return min(self.talos, _CONTRACT, key=minor)
+
+    @property
+    def image(self) -> str:
+        return self.installer or default_installer(self.talos)
+
+    @property
+    def patch_option(self) -> str:
+        return f"--config-patch-{_ROLES[self.role]}"
+
     def arguments(self, secrets: str) -> list[str]:
         """The arguments of `talosctl`, which reads `patch` from its input. The operator's patches come last, so they have the last word.
 
         `secrets`: the file with the secrets of the cluster; "" makes new ones, for a configuration that is only validated.
         """
-        patch = f"--config-patch-{_ROLES[self.role]}"
+        patches = (word for file in ("/dev/stdin", *self.patches) for word in (self.patch_option, f"@{file}"))
         return [
             "gen", "config", self.cluster, self.endpoint, *(["--with-secrets", secrets] if secrets else []),
-            "--talos-version", min(self.talos, _CONTRACT, key=minor), "--kubernetes-version", self.kubernetes,
-            "--install-image", self.installer or default_installer(self.talos), "--install-disk", self.disk,
-            "--with-docs=false", "--with-examples=false", patch, "@/dev/stdin", *(word for file in self.patches for word in (patch, f"@{file}")),
-            "--output-types", self.role, "--output", "-",
+            "--talos-version", self.contract, "--kubernetes-version", self.kubernetes, "--install-image", self.image, "--install-disk", self.disk,
+            "--with-docs=false", "--with-examples=false", *patches, "--output-types", self.role, "--output", "-",
         ]  # fmt: skip
 
     def patch(self) -> str:
         """A patch of several YAML documents, each written as JSON. See facts/talos#machine-configuration."""
-        address = self.address.partition("/")[0]
-        patched = [document for file in self.patches for document in documents_in(file)]
+        return "".join(f"---\n{json.dumps(document)}\n" for document in merged([*self.cluster_parts(), *self.role_parts(), *self.node_parts()]))
+
+    def cluster_parts(self) -> Iterator[Document]:
+        """The parts of the patch that are usually the same on all machines."""
+        patched = self._patched()
         subnets = {key: [value] for key, value in (("podSubnets", self.pods), ("serviceSubnets", self.services)) if value}
-        cluster: dict[str, Any] = {"network": {"cni": {"name": "none"}, **subnets}, "proxy": {"disabled": True}}
-        if self.role == "controlplane":
-            cluster |= {"allowSchedulingOnControlPlanes": True, "apiServer": {"certSANs": [self.vip, address]}}
-        kubelet = _longhorn_mount(patched)
-        if not any(value_at(document, key) for document in patched for key in _ADDRESS_KEYS):
-            own = str(ip_network(address))
-            has_ipv6 = any(":" in str(value_at(document, "cluster.network.serviceSubnets")) for document in patched)
-            kubelet["nodeIP"] = {"validSubnets": [own, "::/0"] if has_ipv6 else [own]}
-            cluster |= {"etcd": {"advertisedSubnets": [own]}} if self.role == "controlplane" else {}
-        documents: list[Mapping[str, Any]] = [
-            {"machine": {"certSANs": [self.vip, address], "kubelet": kubelet}, "cluster": cluster},
-            _document("HostnameConfig", hostname=self.name, auto="off"),
-            *self._links(),
-        ]
+        yield {"machine": {"certSANs": [self.vip]}, "cluster": {"network": {"cni": {"name": "none"}, **subnets}, "proxy": {"disabled": True}}}
+        yield {"machine": {"install": {"image": self.image}}}
+        if mount := _longhorn_mount(patched):
+            yield {"machine": {"kubelet": mount}}
         if self.time_servers and not sets_time(patched):
-            documents.append(_document("TimeSyncConfig", ntp={"servers": [*dict.fromkeys((*self.time_servers, _DEFAULT_TIME_SERVER))]}))
+            yield _document("TimeSyncConfig", ntp={"servers": [*dict.fromkeys((*self.time_servers, _DEFAULT_TIME_SERVER))]})
         if self.nameserver:
-            documents.append(_document("ResolverConfig", nameservers=[{"address": self.nameserver}]))
-        if self.role == "controlplane":
-            documents.append(_document("Layer2VIPConfig", name=self.vip, link=_LINK))
+            yield _document("ResolverConfig", nameservers=[{"address": self.nameserver}])
         if not any(document.get("kind") == "UserVolumeConfig" and document.get("name") == _LOCAL_PATH for document in patched):
-            documents.append(_document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory", **mount_options(self.talos)))
-        return _yaml(documents)
+            yield _document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory", **mount_options(self.talos))
+
+    def role_parts(self) -> Iterator[Document]:
+        """The parts of the patch for each machine with this role."""
+        yield {"machine": {"type": self.role}}
+        if self.role == "controlplane":
+            yield {"cluster": {"allowSchedulingOnControlPlanes": True, "apiServer": {"certSANs": [self.vip]}}}
+            yield _document("Layer2VIPConfig", name=self.vip, link=MAIN_LINK)
+
+    def node_parts(self) -> Iterator[Document]:
+        """The parts of the patch that only this machine has."""
+        patched = self._patched()
+        yield {"machine": {"certSANs": [self.ip], "install": {"disk": self.disk}}}
+        if self.role == "controlplane":
+            yield {"cluster": {"apiServer": {"certSANs": [self.ip]}}}
+        if not any(value_at(document, key) for document in patched for key in _ADDRESS_KEYS):
+            own = f"{self.ip}/{128 if ':' in self.ip else 32}"
+            has_ipv6 = any(":" in str(value_at(document, "cluster.network.serviceSubnets")) for document in patched)
+            yield {"machine": {"kubelet": {"nodeIP": {"validSubnets": [own, "::/0"] if has_ipv6 else [own]}}}}
+            if self.role == "controlplane":
+                yield {"cluster": {"etcd": {"advertisedSubnets": [own]}}}
+        yield _document("HostnameConfig", hostname=self.name, auto="off")
+        yield from self._links()
+
+    def _patched(self) -> list[dict[str, Any]]:
+        return [document for file in self.patches for document in documents_in(file)]
 
     def _links(self) -> Iterator[Mapping[str, Any]]:
         """One `LinkConfig` ends DHCP on all cards, so each card gets its own. See facts/talos#the-network-of-a-machine."""
@@ -165,10 +194,6 @@ def _longhorn_mount(patched: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
 
 def _document(kind: str, **values: Any) -> dict[str, Any]:
     return {"apiVersion": "v1alpha1", "kind": kind, **values}
-
-
-def _yaml(documents: Sequence[Mapping[str, Any]]) -> str:
-    return "".join(f"---\n{json.dumps(document)}\n" for document in documents)
 
 
 # ---- the installer image ----

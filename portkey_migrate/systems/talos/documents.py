@@ -1,7 +1,9 @@
-"""Reads the YAML documents of machine configurations, patches, schematics and secrets of Talos."""
+"""Reads and merges the YAML documents of machine configurations, patches, schematics and secrets of Talos."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +11,7 @@ import yaml
 
 from portkey_migrate.core.model import Node, Plan, value_at
 
+Document = Mapping[str, Any]
 SCHEMATIC = "talos/schematic.yaml"
 GUEST_AGENT = "qemu-guest-agent"
 
@@ -32,6 +35,18 @@ def documents_in(file: str | Path) -> list[dict[str, Any]]:
 def documents_of(node: Node, plan: Plan) -> list[dict[str, Any]]:
     """What the operator has written for a machine: its own configuration, or else its patches."""
     return [document for file in ([node.config] if node.config else node.machine.patches) for document in documents_in(Path(plan.home) / file)]
+
+
+def merged(parts: Sequence[Document]) -> list[Document]:
+    """The parts as one patch. That can have only one main document, so those without a kind are merged as Talos would: lists are appended."""
+    main = [part for part in parts if "kind" not in part]
+    return [*([reduce(_merge, main)] if main else []), *(part for part in parts if "kind" in part)]
+
+
+def _merge(first: Any, second: Any) -> Any:
+    if isinstance(first, Mapping):
+        return {**first, **{key: _merge(first.get(key), value) for key, value in second.items()}}
+    return [*first, *second] if isinstance(first, list) else second
 
 
 def sets_time(found: list[dict[str, Any]]) -> bool:

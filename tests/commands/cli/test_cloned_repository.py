@@ -38,6 +38,7 @@ REFUSED_COMMANDS = [
     ("resolve", "1.1", "--as", "done", "--confirm", "1.1"),
     ("inventory",),
     ("git",),
+    ("talos",),
     ("preflight",),
     ("preflight", "app", "alpha"),
     ("roles",),

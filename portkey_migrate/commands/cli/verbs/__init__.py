@@ -27,6 +27,7 @@ PURPOSES: dict[str, dict[str, str]] = {
         "adopt": "Records that you have moved an app by hand.",
         "forget": "Drops an app that was deleted.",
         "git": "Writes Talos' folder for Flux or Argo CD, for you to commit.",
+        "talos": "Writes the configuration of each machine to files.",
         "finish": "Ends the migration, and removes everything temporary.",
     },
     "Keep people informed": {

@@ -155,7 +155,8 @@ class Applications(Controller):
             finish_at=now + world.latency("argo-operation", self.cluster),
         )
         self.running[app["metadata"]["name"]] = running
-        state: Object = {**(last_state or {}), "operation": operation, "phase": "Running", "startedAt": timestamp(now), "message": None}
+        state: Object = {**(last_state or {}), "operation": operation, "phase": "Running", "startedAt": timestamp(now)}
+        state.pop("message", None)
         state.pop("finishedAt", None)
         if operation.get("sync") is None:
             running.apply_at = running.finish_at = now + 0.05

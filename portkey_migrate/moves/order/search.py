@@ -212,21 +212,32 @@ def _apps_in_the_way(begun: _Begun) -> list[int]:
 
 
 def _obstacle(order: Order, needs: Needs) -> str:
-    """Where an order stops; "" if it works. Unlike the search, this knows the final roles of the machines, which an app can select."""
+    """Each place at which an order stops; "" if it works."""
+    stops = [f"{subject}: {obstacle.what}. You can {obstacle.ways_out(needs.plan)}." for subject, obstacle in _obstacles(order, needs)]
+    return f"No order was found that works. The plan stops at {' It also stops at '.join(stops)}" if stops else ""
+
+
+def _obstacles(order: Order, needs: Needs) -> Iterator[tuple[str, ObstacleError]]:
+    """Unlike the search, this knows the final roles of the machines, which an app can select. After a machine has failed, the room is unknown."""
     nodes = {name: replace(node, becomes="controlplane" if name in order.control_planes else "worker") for name, node in needs.plan.nodes.items()}
-    room, subject = Room.at_first(replace(needs, plan=replace(needs.plan, nodes=nodes))), ""
-    try:
-        for wave in order.waves[:-1]:
-            for machine in wave.machines:
-                subject = f"node/{machine}"
+    room = Room.at_first(replace(needs, plan=replace(needs.plan, nodes=nodes)))
+    for wave in order.waves[:-1]:
+        for machine in wave.machines:
+            try:
                 if needs.plan.all_at_once is None:
                     room.leave(machine, partial(is_among, order.waiting.get(machine, ())))
                 room.join(machine, is_control_plane=machine in order.control_planes)
-            for app in wave.apps:
-                subject = f"app/{app}"
-                room.move(app)
-            for app in wave.apps:
-                room.commit(app)
-    except ObstacleError as obstacle:
-        return f"No order was found that works. The plan stops at {subject}: {obstacle.what}. You can {obstacle.ways_out(needs.plan)}."
-    return ""
+            except ObstacleError as obstacle:
+                yield f"node/{machine}", obstacle
+                return
+        moved = []
+        for app in wave.apps:
+            try:
+                (tried := room.copy()).move(app)
+            except ObstacleError as obstacle:
+                yield f"app/{app}", obstacle
+            else:
+                room = tried
+                moved.append(app)
+        for app in moved:
+            room.commit(app)

@@ -203,6 +203,11 @@ def test_app_selects_the_role_that_a_machine_has_on_talos(tmp_path, operator, wo
     assert (planned.proof().passes, "No order was found" not in planned.written) == (works, works)
 
 
+def test_init_names_each_app_that_finds_no_place(tmp_path):
+    written = Planned(tmp_path, *THREE, App("blog"), App("whale", 100), App("mammoth", 100), all_at_once=True).written
+    assert [f"stops at app/{name}" in written for name in ("blog", "whale", "mammoth")] == [False, True, True]
+
+
 def test_app_with_data_that_no_phase_commits_is_named(tmp_path):
     planned = Planned(tmp_path, *THREE, App("notes", data_on="strong"))
     assert "no phase commits notes" in planned.rewrite("[node: small, {app: notes, to: protected}, node: strong]").proof().message

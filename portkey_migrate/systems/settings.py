@@ -126,13 +126,14 @@ class Settings:
         names = (credential_files.kubeconfig_content(file).get("current-context") for file in credential_files.files_of(path))
         return str(next(filter(None, names), "")) if path and credential_files.context_names(path) else ""
 
-    def remember(self, contexts: Mapping[str, KubeContext]) -> bool:
-        """Adds the contexts that the settings file does not have, so that later commands find the clusters. Returns whether it did.
+    def remember(self, contexts: Mapping[str, KubeContext], repo: str = "") -> bool:
+        """Adds the contexts and the checkout that the settings file does not have, so that later commands find them. Returns whether it did.
 
         What the operator has written stays as it is. If nothing can be added at its end, the file is not changed.
         """
         path = Path(self.path)
-        values = {side: {"kubeconfig": one.kubeconfig, "context": one.name} for side, one in contexts.items() if not self.values.get(side)}
+        given = {**{side: {"kubeconfig": context.kubeconfig, "context": context.name} for side, context in contexts.items()}, "repo": repo}
+        values = {key: value for key, value in given.items() if value and not self.values.get(key)}
         if self.lab or not values:
             return False
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -67,6 +67,9 @@ class Case(Operator):
         apps = yaml.safe_load((self.folder / "phases" / "apps.yaml").read_text())["apps"]
         # The limit is high, so that a busy computer does not cause an automatic rollback.
         self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in apps}})
+        settings = self.folder / "phases" / "migration.yaml"
+        # The Pods of an operator that an earlier test has removed can still be ending.
+        settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))
         self.migrate(f"pin --replace --confirm {PLAN_NAME}")
 
     def served_by(self, url):

@@ -39,7 +39,8 @@ def waiting_for(context: Context, deployer: Ref, resuming_step: str, name_on_sou
         return []
     # Apps that are committed side by side would each wait for the other.
     committing = context.migration.other_users(deployer, resuming_step)
-    waiting = set(shared.others)
+    # An agent that the plan carries, such as the log shipper in the chart of Loki, may run on both clusters. It arrives when its deployer resumes.
+    waiting = {name for name in shared.others if not (name.startswith("DaemonSet/") and name.rpartition("/")[2] in context.plan.carried_components)}
     for subject in (f"app/{name}" for name in context.plan.apps):
         if (subject in committing or context.migration.reached(subject, "committed")) and not context.migration.has_open_rollback(subject):
             inventory = context.migration.recorded(subject)

@@ -24,9 +24,11 @@ from portkey_migrate.commands.inspection.products import LONGHORN, unusual_names
 from portkey_migrate.commands.inspection.running_versions import kubernetes_for_talos
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
+from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.plan.secrets import is_secret_key
+from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide, entry, value
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 from portkey_migrate.systems.talos.documents import SCHEMATIC
@@ -56,10 +58,8 @@ def migration(home: Home) -> str:
         lines += [f"{side}:", f"  kind: {kind}", f"  gitops: {products.gitops}", f"  ingress: {products.ingress}"]
         if (contents := home.source if side == "source" else home.target) is not None:
             lines += [f"  {entry(key, name)}" for key, name in unusual_names(contents, products).items()]
-        if side == "source" and not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
-            lines += [f"  {entry('vms', vms, 'in Proxmox; each needs a snapshot before data moves')}"]
-        if side == "target":
-            lines += [f"  {line}" for line in (_new_cluster(home) if home.converts_machines else _existing_cluster(home))]
+        keys = _k3s if side == "source" else _new_cluster if home.converts_machines else _existing_cluster
+        lines += [f"  {line}" for line in keys(home)]
         lines.append("")
     if home.all_at_once:
         place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
@@ -86,10 +86,16 @@ def migration(home: Home) -> str:
     names = ((old, new[0] if len(new) == 1 else decide([*new] or "the name of a node of Talos")) for old, new in home.order.node_names.items())
     lines += ["", "node-names: # apps select these nodes by name; their copies on Talos select the other one"] if home.order.node_names else []
     lines += [f"  {entry(old, new)}" for old, new in names]
-    lines += _leave_behind(home)
+    lines += [*_components(home), *_leave_behind(home)]
     if missing := [*left_out(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home), *schematics.doubts(home)]:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
     return _text(lines)
+
+
+def _components(home: Home) -> list[str]:
+    comments = {other.name: f"{listed([key.name for key in other.workloads])}; {other.way}" for other in installs.others(home)}
+    lines = ["  " + entry(name, decide(["carry", "leave"]), comment) for name, comment in comments.items()]
+    return ["", "components: # one that you carry runs on both clusters until K3s ends, also if it acts outside them", *lines] if lines else []
 
 
 def _leave_behind(home: Home) -> list[str]:
@@ -107,9 +113,16 @@ def _leave_behind(home: Home) -> list[str]:
 
 
 _WITHOUT_PROXMOX = (
-    "# VMs of Proxmox VE? Add `proxmox` to your settings, delete phases/ and talos/, and run `migrate init` again.",
+    "# VMs of Proxmox VE? Add `proxmox` to your settings, delete phases/, talos/ and git/, and run `migrate init` again.",
     "# Other machines: Talos replaces K3s on their disk, unless you add `install-disk: /dev/NAME` with another disk. K3s then stays for a rollback.",
 )
+
+
+def _k3s(home: Home) -> Iterator[str]:
+    if not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
+        yield entry("vms", vms, "in Proxmox; each needs a snapshot before data moves")
+    if home.generated_secrets not in ([], list(PlatformNames.global_secrets)):
+        yield entry("global-secrets", home.generated_secrets, "a Job generates passwords in these namespaces")
 
 
 def _new_cluster(home: Home) -> Iterator[str]:
@@ -262,10 +275,11 @@ def _task_key(key: str, data: Any) -> list[str]:
 
 
 def _manifests(home: Home) -> Iterator[tuple[str, str]]:
-    if privileged := installs.privileged_namespaces(home):
-        label = {"pod-security.kubernetes.io/enforce": "privileged"}
-        documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
-        yield "talos/namespaces.yaml", _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
+    label = {"pod-security.kubernetes.io/enforce": "privileged"}
+    for other in (None, *installs.others(home)):
+        if privileged := installs.privileged_namespaces(home, other):
+            documents = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": label}} for name in privileged]
+            yield installs.namespaces_file(other), _documents("Namespaces whose Pods may use their node, as all Pods of K3s may.", documents)
     found = free_range(home)
     start, stop = found or (decide("the first free address"), decide("the last free address"))
     if metallb := next((release for release in installs.releases(home) if release.component.name == "metallb"), None):

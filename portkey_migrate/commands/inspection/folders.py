@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 
 from portkey_migrate.apps.assignment.objects import CLAIM
 from portkey_migrate.apps.nodes.on_talos import named_nodes
@@ -59,18 +58,21 @@ def large_folders(home: Home, app: FoundApp) -> Iterator[str]:
 
 
 def refusals(home: Home) -> Iterator[str]:
-    """One sentence for each app that is refused if its folders are copied, and one for those that Git keeps on nodes of K3s."""
+    """One sentence for each app that is refused for its workloads or its folders, and one for those that Git keeps on nodes of K3s."""
     nodes = {node["metadata"]["name"] for node in home.target.all("Node")} if home.target is not None else set()
     from_git = (app for app in home.assignment.apps.values() if nodes and not all(key.kind.startswith("HelmChart") for key in app.deployed_by))
     if pinned := [app.name for app in from_git if any(names and not names & nodes for names in map(named_nodes, pod_specs(home.assignment, app)))]:
         yield f"Git names a node that Talos lacks for {listed(pinned)}. In Git, remove that selector, or allow both nodes with a node affinity."
     ways = Ways(home.assignment.index)
-    for found in (found for found in home.apps if found.folders):
-        app, workloads = App(found.name, COPY, (), 0, 0, leave_behind=home.proposals[found.name].uncopied_folders), []
-        with suppress(Blocked):  # not because of its folders
-            workloads = [*read_workloads(app, home.assignment)]
+    for found in home.apps:
+        app = App(found.name, COPY, (), 0, 0, leave_behind=home.proposals[found.name].uncopied_folders)
         try:
-            folders = read_node_folders(app, workloads, None, ways, copies=True)
+            workloads = read_workloads(app, home.assignment)
+        except Blocked as error:
+            yield f"{app.name} is refused: {error.data['result'].message}. `migrate plan app {app.name}` says what you can do."
+            continue
+        try:
+            folders = read_node_folders(app, workloads, None, ways, copies=True) if found.folders else ()
         except Blocked as error:
             yield f"{app.name} is refused with the way `copy`: {error.data['result'].message}. See docs/disks.md."
         else:

@@ -13,6 +13,7 @@ from portkey_migrate.apps.assignment.objects import CLAIM
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.apps.platform.seed import NOT_COPIED
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
@@ -21,6 +22,7 @@ from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, N
 from portkey_migrate.core.cluster.names import CEPH_RBD
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.ways import COPY, OPERATOR, REPLICATE
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.data.discovery import Mount, list_mounts
@@ -81,6 +83,7 @@ class Home:
     api_addresses: Collection[str] = ()  # the name and the IP addresses with which the kubeconfig reaches K3s
     values_on_k3s: Callable[[ObjectKey], ChartValues | None] = lambda _: None  # None: they cannot be read
     values_in_git: Callable[[str], Mapping[str, Any] | None] = lambda _: None  # of a file in the checkout; None: it is not there
+    files_in_git: Callable[[str], Mapping[str, str | None]] = lambda _: {}  # below a folder of the checkout; None: it is no readable text
 
     @cached_property
     def assignment(self) -> Assignment:
@@ -156,6 +159,15 @@ class Home:
         there = components(self.target) if self.target is not None else []
         useless = ["nfs-subdir-external-provisioner"] if self._nfs_ends_with_k3s else []
         return [name for name in components(self.source) if name not in (*there, *useless)]
+
+    @cached_property
+    def generated_secrets(self) -> list[str]:
+        """The namespaces in which a Job generates passwords that Talos lacks. A Job can be deleted when it ends, but its account stays."""
+        index, on_talos = self.assignment.index, self.target.cluster if self.target is not None else ()
+        generators = (key for key in index.of_kind("Job", "CronJob", "ServiceAccount") if key.name.startswith(PlatformNames.secret_generators))
+        namespaces = {*PlatformNames.global_secrets, *(key.namespace for key in generators)} - {"kube-system"}  # that has the Secrets of K3s itself
+        secrets = (key for key in index.of_kind("Secret") if key not in on_talos and index.objects[key].get("type") not in NOT_COPIED)
+        return sorted(namespaces.intersection(key.namespace for key in secrets))
 
     def talos_serves(self, group: str) -> bool:
         """Whether Talos has the custom resources of an API group already."""

@@ -6,16 +6,18 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.objects import annotations_of, labels_of, short_kind
-from portkey_migrate.apps.assignment.platform_parts import PRODUCTS, main_image
+from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
 from portkey_migrate.apps.workloads.pod_security import needs_privileged
+from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.home import Home, describe, gives_addresses
+from portkey_migrate.commands.inspection.other_components import OtherComponent, other_components
 from portkey_migrate.commands.inspection.overrides import overrides_of
-from portkey_migrate.commands.inspection.products import COMPONENTS, LONGHORN, STORAGE, Component, components
-from portkey_migrate.commands.inspection.releases import Release, releases_of
+from portkey_migrate.commands.inspection.products import COMPONENTS, LONGHORN, MONITORING, ROOK, STORAGE, Component, components
+from portkey_migrate.commands.inspection.releases import Release, deployer_of, releases_of
 from portkey_migrate.commands.inspection.running_versions import downgrades
 from portkey_migrate.commands.inspection.settings import Settings
-from portkey_migrate.core.cluster.names import ARGOCD, ROOK_CSI_SECRETS
+from portkey_migrate.core.cluster.names import ARGOCD, is_default_class
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.model import Task, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -23,11 +25,12 @@ from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.plan.commands import with_overrides
+from portkey_migrate.core.text import listed
 from portkey_migrate.systems.helm import texts_in
 
 _OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-path-provisioner"}
-#: Components of K3s for which Talos has its own, or none.
-_NOT_NEEDED = frozenset({"coredns", "klipper-lb", "klipper-helm", "kured", "system-upgrade-controller", "flannel", "kube-vip", "calico", "cilium"})
+#: These are installed after all storage.
+_CAN_HAVE_CLAIMS = ("traefik", "ingress-nginx", "argocd", "flux-system", MONITORING.name)
 _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enforce}=privileged"
 _ISSUED = {"cert-manager.io/issuer-name", "cert-manager.io/certificate-name"}
 _KUBECTL = ("kubectl", "--context", "{target}")
@@ -67,7 +70,15 @@ def releases(home: Home) -> list[Release]:
         found.setdefault((release.namespace, release.name), release)
     on_talos = {key.name for key in home.target.cluster if key.kind in BUILT_IN} if home.target is not None else set()
     additions = (release for release in _of_components_on_talos(home) if release.chart.startswith(("cert-manager-", "trust-manager")))
-    return [*found.values(), *(release for release in additions if on_talos.isdisjoint(key.name for key in release.workloads))]
+    missing = (release for release in additions if on_talos.isdisjoint(key.name for key in release.workloads))
+    every = [*found.values(), *missing, *rook.for_talos(home).releases, *monitoring.for_talos(home).values()]
+    # The chart of a driver can have a VolumeSnapshotClass.
+    return sorted(every, key=lambda release: (release.component.name != "snapshot-controller", release.component.name in _CAN_HAVE_CLAIMS))
+
+
+def others(home: Home) -> list[OtherComponent]:
+    """The components about which the operator decides."""
+    return list(other_components(home, releases(home)))
 
 
 def _of_components_on_talos(home: Home) -> list[Release]:
@@ -76,24 +87,29 @@ def _of_components_on_talos(home: Home) -> list[Release]:
     return [release for component in COMPONENTS if component.name in names for release in releases_of(component, home) if release.origin]
 
 
-def privileged_namespaces(home: Home) -> list[str]:
-    """The namespaces of the releases whose Pods use their node."""
+def privileged_namespaces(home: Home, other: OtherComponent | None = None) -> list[str]:
+    """The namespaces in which Pods use their node: those of one other component, or else those of all releases."""
+    found = [] if other else releases(home)
+    workloads = other.workloads if other else [key for release in found for key in release.workloads]
+    names = [release.namespace for release in found if release.component.privileged]
+    names += [key.namespace for key in workloads if any(needs_privileged(pods.spec) for pods in home.assignment.pods_of(key))]
+    return list(dict.fromkeys(names))
 
-    def uses_node(release: Release) -> bool:
-        return any(needs_privileged(pods.spec) for key in release.workloads for pods in home.assignment.pods_of(key))
 
-    return list(dict.fromkeys(release.namespace for release in releases(home) if release.component.privileged or uses_node(release)))
+def namespaces_file(other: OtherComponent | None) -> str:
+    """The file with the privileged namespaces. A component that the operator can leave has its own."""
+    return f"talos/namespaces-of-{other.name}.yaml" if other else "talos/namespaces.yaml"
 
 
 def planned_tasks(home: Home) -> list[Task]:
     """The tasks that carry releases and settings, as a plan will have them. One with an open decision is left out."""
     found = releases(home)
     settings = Settings(home, found)
-    planned = [Task("", "", copies=tuple(map(str, (*settings.definitions, *settings.for_charts, *settings.copied))))]
+    planned = [Task("", "", copies=tuple(map(str, (*settings.definitions, *monitoring.definitions(home), *settings.for_charts, *settings.copied))))]
     for release in found:
         overrides = {path: override.value for path, override in overrides_of(release, home).items()}
         if not any(isinstance(value, dict) for value in overrides.values()):
-            planned.append(Task(release.name, "run", commands=Commands(with_overrides((tuple(_helm(release)),), overrides))))
+            planned.append(Task(release.name, "run", commands=Commands(with_overrides((tuple(_helm(release, home)),), overrides))))
     return planned
 
 
@@ -107,16 +123,19 @@ def doubts(home: Home) -> Iterator[str]:
     if defaults := [release.name for release in found if release.origin is None and not release.folder and _is_of_the_owner(release, home)]:
         yield (
             f"The Helm values of {', '.join(defaults)} were not found, so Talos gets the defaults. Add your settings to the task as `overrides`. "
-            "If a chart in Git has them, set `repo` in your settings and write the plan again."
+            "If a chart in Git has them, write the plan again with `migrate init --repo PATH`."
         )
     if kept := [release.name for release in _of_components_on_talos(home) if release.values and release not in found]:
         yield f"Talos has these components already, so it does not get the Helm values that they have on K3s: {', '.join(kept)}."
-    for release in found:
+    if obstacle := rook.for_talos(home).obstacle:
+        yield f"The plan does not install Rook, because {obstacle}. Install it yourself, without any pool, file system or object store."
+    possible = [*found, *(other.release for other in other_components(home, found) if other.release)]
+    for release in possible:
         if any("resolvers." in text.lower() for text in (*flatten(release.values), *texts_in(release.values))) and release.chart == "traefik":
             yield f"The files of {release.name} are not copied, so its certificate resolvers on Talos request each certificate again."
         if release.deployer is not None and value_at(home.source.cluster.get(release.deployer), "spec.postRenderers"):
             yield f"{release.name} is installed without the postRenderers of its HelmRelease."
-    yield from Settings(home, found).left_behind()
+    yield from Settings(home, found).left_behind(possible)
 
 
 def _version_doubt(release: Release) -> str:
@@ -163,40 +182,62 @@ def tasks(home: Home) -> Iterator[Item]:
     """All tasks of the platform."""
     found = releases(home)
     settings = Settings(home, found)
-    if names := [f"namespace/{name}" for name in privileged_namespaces(home)]:
-        yield Item(
-            {"task": "allow-host-access", "run": [*_KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/namespaces.yaml"],
-             "done": [*_KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]},
-            "Talos allows Pods to use their node only in a namespace with a label",
-        )  # fmt: skip
+    yield from _allow_host_access(home)
     yield from _copy_task("copy-gateway-api", settings.definitions, "before the charts that need its definitions")
+    yield from _copy_task("copy-monitoring-api", monitoring.definitions(home), "before the charts that have monitors")
+    if home.generated_secrets:
+        yield Item({"task": "seed-global-secrets"}, "before their generator, which would make new passwords")
     yield from _copy_task("copy-what-charts-name", settings.for_charts, "their values name these objects")
     yield from _keys(home, found)
-    components_wanted = wanted(home)
+    components_wanted = [*wanted(home), ROOK]
     firsts = {release.component.name: release for release in reversed(found) if release.component in components_wanted}
     if "cert-manager" in firsts and any(_ISSUED & annotations_of(secret).keys() for secret in home.source.all("Secret")):
         yield Item({"task": "seed-tls-secrets"}, "before cert-manager, which would request new certificates")
     if "metallb" in firsts:
         yield Item({"task": "addresses-are-free", "ask": ADDRESSES.format(file="talos/addresses.yaml")})
-    for release in found:
+    if rook.for_talos(home).releases or (_needs_ceph(home) and rook.has_driver_secrets(home)):
+        yield Item({"task": "seed-ceph-access"}, "the Secrets with which K3s reaches Ceph")
+    for release in (release for release in found if not release.stopped):
         is_first = release is firsts.get(release.component.name)
         name = release.component.name.removesuffix("-system") if is_first else f"{release.name.replace('.', '-')}-in-{release.namespace}"
         yield Item({"task": f"install-{name}"[:63].rstrip("-"), **_install(release, home)}, _comment(release))
     yield from _copy_task("copy-platform-settings", settings.copied, "as K3s has them when the task runs")
+    for other in other_components(home, found):
+        yield from (Item({"task": "", "component": other.name} | item.values, item.comment) for item in _carry(other, home))
     yield from _storage(home)
-    for app in home.apps:
-        if app.installed:
+    yield from _installed_apps(home)
+
+
+def _allow_host_access(home: Home, other: OtherComponent | None = None) -> Iterator[Item]:
+    if names := [f"namespace/{name}" for name in privileged_namespaces(home, other)]:
+        yield Item(
+            {"task": f"allow-host-for-{other.name}" if other else "allow-host-access",
+             "run": [*_KUBECTL, "apply", "--server-side", "--filename", f"{{plan}}/{namespaces_file(other)}"],
+             "done": [*_KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]},
+            "Talos allows Pods to use their node only in a namespace with a label",
+        )  # fmt: skip
+
+
+def _carry(other: OtherComponent, home: Home) -> Iterator[Item]:
+    """The tasks that run if the operator decides to carry a component."""
+    yield from _allow_host_access(home, other)
+    if other.release is not None:
+        yield from _copy_task(f"copy-for-{other.name}", Settings(home, [other.release]).for_charts, "its values name these objects")
+        yield Item({"task": f"carry-{other.name}", **_install(other.release, home)})
+    elif not other.app:
+        question = f"Have you installed {other.name} on Talos? On K3s it runs {listed([key.name for key in other.workloads])}."
+        yield Item({"task": f"carry-{other.name}", "ask": question})
+
+
+def _installed_apps(home: Home) -> Iterator[Item]:
+    """The monitoring comes last, because it can need volumes and secret stores."""
+    found = monitoring.for_talos(home)
+    for app in (app for app in home.apps if app.installed):
+        if app.name in found:
+            yield Item({"task": f"install-{app.name}", **_install(found[app.name], home), "timeout": "20m"}, MONITORING.why)
+        else:
             stopped = ", ".join(key.name if key.kind in BUILT_IN else short_kind(key) for key in app.workloads)
             yield Item({"task": f"{app.name}-is-installed", "ask": f"Does Talos have {app.name}, as K3s has it, but with 0 replicas of {stopped}?"})
-    known = {*_NOT_NEEDED, *firsts, *(component.name for component in COMPONENTS if component.repository)}
-    others = [name for name in home.missing if name not in known]
-    on_talos = {key.name for key in home.target.cluster} if home.target is not None else set()
-    unknown = (key for key, product in home.assignment.platform.items() if product not in PRODUCTS)
-    others += sorted({key.name for key in unknown if key.kind != "DaemonSet" or not home.assignment.places[key].apps} - on_talos)
-    deployers = {home.assignment.deployers.release_of(key) for key, product in home.assignment.platform.items() if product in firsts}
-    others += sorted({key.name for key in deployers - {release.deployer for release in found} if key is not None} - known)
-    if others:
-        yield Item({"task": "other-components-run", "ask": f"K3s also runs {', '.join(others)}. Does Talos have those that your apps need?"})
 
 
 def _copy_task(name: str, keys: list[ObjectKey], comment: str) -> list[Item]:
@@ -214,13 +255,21 @@ def _install(release: Release, home: Home) -> dict[str, Any]:
             "run": apply,
             "done": [*_KUBECTL, "wait", "--for=condition=Established", "crd/volumesnapshots.snapshot.storage.k8s.io", "--timeout=5s"],
         }
-    run: list[Any] = _helm(release)
+    run: list[Any] = _helm(release, home)
+    deployments = {key: f"deployment/{key.name}" for key in release.workloads if (key.kind, key.namespace) == ("Deployment", release.namespace)}
+    clusters = [key for key in home.assignment.index.of_kind(rook.CLUSTER) if release.deployer and deployer_of(key, home) == release.deployer]
     # `done` must not succeed because of another component in the namespace: the installation would be skipped.
     if component.name == "metallb":
         run = [[*run, "--wait"], [*_KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/addresses.yaml"]]
         done = [*in_namespace, "get", "ipaddresspool/home", "l2advertisement/home"]
-    elif release.deployer is not None and (names := [f"deployment/{key.name}" for key in release.workloads if key.kind == "Deployment"]):
-        done = [*in_namespace, "wait", "--for=condition=Available", *names, "--timeout=5s"]
+    elif clusters:
+        connected = ["--for=jsonpath={.status.phase}=Connected", f"cephcluster/{clusters[0].name}"]
+        done = [*_KUBECTL, f"--namespace={clusters[0].namespace}", "wait", *connected, "--timeout=5s"]
+    elif stopped := [name for key, name in deployments.items() if key in release.stopped]:
+        run = [run, [*in_namespace, "scale", "--replicas=0", *stopped]]
+        done = [*in_namespace, "wait", "--for=jsonpath={.spec.replicas}=0", *stopped, "--timeout=5s"]
+    elif release.deployer is not None and deployments:
+        done = [*in_namespace, "wait", "--for=condition=Available", *deployments.values(), "--timeout=5s"]
     elif release.deployer is None and release.namespace.removesuffix("-system") == release.name.removesuffix("-system"):
         done = [*in_namespace, "wait", "--for=condition=Available", "deployment", "--all", "--timeout=5s"]
     else:
@@ -231,7 +280,7 @@ def _install(release: Release, home: Home) -> dict[str, Any]:
     return {"run": run, **({"overrides": overrides} if overrides else {}), "done": done}
 
 
-def _helm(release: Release) -> list[str]:
+def _helm(release: Release, home: Home) -> list[str]:
     if release.folder:
         chart = [f"{{repo}}/{release.folder}", "--dependency-update", "--take-ownership"]
     elif release.repository.startswith("oci://"):
@@ -242,7 +291,7 @@ def _helm(release: Release) -> list[str]:
     options = ["--namespace", release.namespace, "--create-namespace", *(word for layer in layers for word in ("--values", layer))]
     if release.is_built_by_k3s:  # facts/platform-components#charts-that-k3s-builds
         options.append("--skip-schema-validation")
-    return ["helm", "upgrade", "--install", release.name, *chart, *options, "--kube-context", "{target}"]
+    return ["helm", "upgrade", "--install", release.name, *chart, *options, *monitoring.stopping_options(release, home), "--kube-context", "{target}"]
 
 
 def _keys(home: Home, found: list[Release]) -> Iterator[Item]:
@@ -256,15 +305,26 @@ def _keys(home: Home, found: list[Release]) -> Iterator[Item]:
         yield Item({"task": "sealed-secrets-has-its-keys", "ask": question}, "it reads its keys when it starts")
 
 
+def _needs_ceph(home: Home) -> bool:
+    return home.target is None and any(mount.way == REBIND and mount.apps for mount in home.mounts)
+
+
+def _gets_default_ceph_classes(home: Home) -> bool:
+    """Whether the plan installs Rook, and K3s has the default classes that `storage-carries-a-write` needs."""
+    drivers = {str(found.get("provisioner")) for found in home.source.all("StorageClass") if is_default_class(found)}
+    snapshots = home.source.all("VolumeSnapshotClass.snapshot.storage.k8s.io")
+    drivers &= {found.get("driver") for found in snapshots if annotations_of(found).get("snapshot.storage.kubernetes.io/is-default-class") == "true"}
+    return bool(rook.for_talos(home).releases) and any(driver.endswith(".csi.ceph.com") for driver in drivers)
+
+
 def _storage(home: Home) -> Iterator[Item]:
-    if home.target is None and any(mount.way == REBIND and mount.apps for mount in home.mounts):
-        if any(secret["metadata"]["name"].startswith(ROOK_CSI_SECRETS) for secret in home.source.all("Secret")):
-            yield Item({"task": "seed-ceph-access"}, "the Secrets with which K3s reaches Ceph")
+    if _needs_ceph(home):
         question = (
             "Can Pods on Talos use volumes of your Ceph cluster, through ceph-csi or Rook, with the same StorageClass as on K3s? "
             "The next task needs that class as the default, and a default VolumeSnapshotClass for it."
         )
-        yield Item({"task": "ceph-works-on-talos", "ask": question})
+        if not _gets_default_ceph_classes(home):
+            yield Item({"task": "ceph-works-on-talos", "ask": question})
         yield Item({"task": "storage-carries-a-write"}, "writes, takes a snapshot, restores it, and removes everything again")
     copies = any(proposal.method == "copy" for proposal in home.proposals.values())
     if copies or any(component.name in STORAGE for component in wanted(home)):

@@ -13,8 +13,10 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.releases import GITOPS, Release
+from portkey_migrate.commands.inspection.products import MONITORING, components
+from portkey_migrate.commands.inspection.releases import GITOPS, Release, charts_of
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.yaml_writer import decide
@@ -50,6 +52,10 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     for path, value in values.items():
         if value and release.component.name in GITOPS and (root := _DEPLOYS_APPS.match(path)):
             found[root[0]] = Override(None, "could start apps before their turn")
+        elif value and _MONITORING.search(path) and not _has_monitoring_api(release, home):
+            found[path] = Override(value=False, reason="Talos has no Prometheus operator yet")
+        elif value and path == "csi-driver-nfs.externalSnapshotter.enabled" and "snapshot-controller" in components(home.source):
+            found[path] = Override(value=False, reason="Talos has a snapshot controller by then")
         elif value and path not in found and (override := _override(path, value, home)):
             found[path] = override
     prefix = f"{release.chart}." if release.folder else ""
@@ -59,7 +65,12 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
             found |= {} if any(value[0] in str(word) for word in own) else {f"{prefix}args[{len(own)}]": Override(value[0], reason)}
         elif own != value and not (path == "installCRDs" and values.get(f"{prefix}crds.enabled")):
             found[prefix + path] = Override(value, reason)
-    return found
+    return found | {path: Override(value, reason) for path, value, reason in rook.without_pools(release, home)}
+
+
+def _has_monitoring_api(release: Release, home: Home) -> bool:
+    """Whether Talos has the definitions of the Prometheus operator when it gets a release."""
+    return home.talos_serves(monitoring.GROUP) or bool(monitoring.definitions(home)) or MONITORING.chart in charts_of(release, home).values()
 
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
@@ -94,8 +105,6 @@ def _override(path: str, value: Any, home: Home) -> Override | None:
         return Override(decide(question), "K3s has a folder of its own here, which can be another disk")
     if _FOLDER.search(path):
         return Override(None, "Talos has the usual folder")
-    if _MONITORING.search(path) and not home.talos_serves("monitoring.coreos.com"):
-        return Override(value=False, reason="Talos has no Prometheus operator yet")
     texts, traces = list(texts_in(value)), traces_of_k3s(value, home)
     if traces and home.converts_machines and texts == value and traces <= _NETWORKS.keys() and all(map(_ADDRESS.fullmatch, texts)):
         return Override([_NETWORKS.get(text, text) for text in texts], "with the networks of Talos in migration.yaml")

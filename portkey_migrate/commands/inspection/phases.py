@@ -7,6 +7,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from portkey_migrate.commands.inspection import gitops, installs
+from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.home import Home, gives_addresses
 from portkey_migrate.commands.inspection.installs import Item
 from portkey_migrate.commands.inspection.products import ingress_services
@@ -90,10 +91,13 @@ def _preparation(home: Home) -> Iterator[Row]:
         question = "K3s has only one machine. Does Talos run on another one, and is its context in your kubeconfig?"
         yield Item(
             {"task": TALOS_RUNS, "ask": question},
-            "then delete phases/ and talos/, and run `migrate init --target-context NAME`, which sees what Talos has",
+            "then delete phases/, talos/ and git/, and run `migrate init --target-context NAME`, which sees what Talos has",
         )
+    if home.converts_machines:  # the checks of the apps would refuse them only after K3s has lost a machine
+        checks = {commit.task: commit.check for commit in needed_commits(home) if commit.task}
+        yield from (Item({"task": task, "done": check}, "prints the lines to commit") for task, check in checks.items())
     yield from installs.questions(home)
-    if home.converts_machines or installs.wanted(home):
+    if home.converts_machines or installs.releases(home):
         yield Item({"task": "download-charts"}, "and renders them, so that no installation depends on a chart repository")
     if any(machine.vm for machine in home.machines):
         yield Item({"task": "vm-snapshots"}, "one snapshot of each VM")

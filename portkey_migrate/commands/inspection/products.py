@@ -80,6 +80,12 @@ COMPONENTS = (
     Component("flux-system", "https://fluxcd-community.github.io/helm-charts", "flux2", image="controller",
               why="without a GitRepository, so it deploys nothing yet"),
 )  # fmt: skip
+#: These are installed only as K3s has them, never with the defaults of their charts.
+ROOK = Component("rook", "https://charts.rook.io/release", "rook-ceph", image="ceph", privileged=True, why="connects to your Ceph cluster",
+                 definitions="https://raw.githubusercontent.com/rook/rook/{version}/deploy/examples/crds.yaml")  # fmt: skip
+ROOK_CLUSTER = ROOK._replace(chart="rook-ceph-cluster", definitions="")
+MONITORING = Component("prometheus-operator", "https://prometheus-community.github.io/helm-charts", "kube-prometheus-stack",
+                       why="what moves later, as an app, gets 0 replicas")  # fmt: skip
 
 
 def component_of(workload: Object) -> str:

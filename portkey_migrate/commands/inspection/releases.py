@@ -5,15 +5,16 @@ from __future__ import annotations
 import posixpath
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import Object, labels_of
+from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS
+from portkey_migrate.apps.assignment.objects import Object, annotations_of, labels_of
 from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.commands.inspection.home import Home
-from portkey_migrate.commands.inspection.products import Component, component_of
+from portkey_migrate.commands.inspection.products import COMPONENTS, ROOK_CLUSTER, Component, component_of
 from portkey_migrate.commands.inspection.running_versions import chart_for, running_version
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -44,6 +45,7 @@ class Release:
     ingress_class: Object | None = None  # which a controller without values has on K3s
     running: str = ""  # the version of its program on K3s; "": unknown
     program: str = ""  # the version of its program on Talos; "": Talos gets the chart that K3s has
+    stopped: Sequence[ObjectKey] = ()  # its workloads that move later, as an app
 
     @property
     def is_built_by_k3s(self) -> bool:
@@ -60,14 +62,13 @@ class Release:
 
 def releases_of(component: Component, home: Home) -> list[Release]:
     """The releases of a component on K3s. If none of them can be installed again, the chart of `COMPONENTS` with its defaults."""
-    deployers, groups = home.assignment.deployers, defaultdict[ObjectKey | None, list[ObjectKey]](list)
+    groups = defaultdict[ObjectKey | None, list[ObjectKey]](list)
     for key in home.assignment.platform:
         if key.kind in ("Deployment", "DaemonSet", "StatefulSet") and component_of(home.assignment.objects[key]) == component.name:
-            source = deployers.source_of(key)
-            application = source if source is not None and source.kind == "Application" else None
-            groups[deployers.release_of(key) or application].append(key)
-    found = [release for deployer, workloads in groups.items() if deployer for release in _as_on_k3s(component, deployer, workloads, home)]
+            groups[deployer_of(key, home)].append(key)
+    found = [release for deployer, workloads in groups.items() if deployer for release in as_on_k3s(component, deployer, workloads, home)]
     found = [release for release in found if release.has_usual_chart or component.name not in GITOPS]
+    found = [release for release in found if not _changes_ceph(release.deployer, home)]
     rest = [key for workloads in groups.values() for key in workloads if not any(key in release.workloads for release in found)]
     if component.name == "ingress-nginx" and component.name not in home.charts:
         found = [*_for_each_class(component, rest, home), *found]
@@ -76,11 +77,54 @@ def releases_of(component: Component, home: Home) -> list[Release]:
     return sorted(found, key=lambda release: not release.has_usual_chart)  # such as cert-manager before its DNS webhook
 
 
+def deployer_of(key: ObjectKey, home: Home) -> ObjectKey | None:
+    """The Helm release or the Application that has an object."""
+    source = home.assignment.deployers.source_of(key)
+    return home.assignment.deployers.release_of(key) or (source if source is not None and source.kind == "Application" else None)
+
+
+def whole_release(component: Component, workloads: Sequence[ObjectKey], home: Home, beside: Collection[ObjectKey] = ()) -> Release | None:
+    """The one release of these workloads. None: it is not found, or it would also start something that is not `beside` them, or change Ceph."""
+    deployer, *others = {deployer_of(key, home) for key in workloads}
+    if deployer is None or others:
+        return None
+    index = home.assignment.index
+    running = [key for key in index.workloads if deployer_of(key, home) == deployer]
+    deploys_more = any(deployer_of(key, home) == deployer for key in index.of_kind(*DEPLOYER_KINDS, "ApplicationSet") if key != deployer)
+    if set(running).difference(workloads, beside) or deploys_more or _changes_ceph(deployer, home):
+        return None
+    # A chart can put a workload into another namespace than its own.
+    namespace = value_at(index.objects.get(deployer), "spec.destination.namespace")
+    namespace = namespace or annotations_of(index.objects[workloads[0]]).get("meta.helm.sh/release-namespace", workloads[0].namespace)
+    return next((replace(release, namespace=namespace) for release in as_on_k3s(component, deployer, running, home)), None)
+
+
+def _changes_ceph(deployer: ObjectKey | None, home: Home) -> bool:
+    return any(deployer_of(key, home) == deployer for key in home.assignment.objects if key.kind.endswith(".ceph.rook.io"))
+
+
+def charts_of(release: Release, home: Home) -> dict[str, str]:
+    """The published charts in a release, each by the prefix of its values."""
+    if not release.folder:
+        return {"": release.chart}
+    dependencies = value_at(home.values_in_git(f"{release.folder}/Chart.yaml"), "dependencies") or ()
+    return {f"{chart.get('alias') or chart.get('name')}.": str(chart.get("name")) for chart in dependencies}
+
+
+def applications_in_git(home: Home) -> list[str]:
+    """The Applications of the platform whose charts or values are only in Git."""
+    applications = {key for workload in home.assignment.platform if (key := deployer_of(workload, home)) and key.kind == "Application"}
+    sources = {key.name: chart_source(home.assignment.objects[key]) for key in applications}
+    return sorted(name for name, source in sources.items() if not source.get("chart") or value_at(source, "helm.valueFiles"))
+
+
 def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Release:
     """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
     chart = component.chart or component.name
     namespace = next((key.namespace for key in workloads if key.namespace != "kube-system" or chart == "sealed-secrets"), component.name)
     labelled, folder = _version_in_labels(chart, workloads, home), home.charts.get(chart, "")
+    if folder == home.charts.get(ROOK_CLUSTER.chart) and component in COMPONENTS:  # only `rook.py` may install that folder
+        folder = ""
     running = running_version(component, (home.assignment.objects[key] for key in workloads))
     version, program = (labelled, "") if labelled else chart_for(component, running)
     values = home.values_in_git(f"{folder}/values.yaml") if folder else None
@@ -102,7 +146,7 @@ def _for_each_class(component: Component, workloads: Sequence[ObjectKey], home: 
             yield usual if name == "nginx" else replace(usual, name=f"ingress-nginx-{name.removeprefix('nginx-')}", ingress_class=found)
 
 
-def _as_on_k3s(component: Component, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
+def as_on_k3s(component: Component, deployer: ObjectKey, workloads: Sequence[ObjectKey], home: Home) -> Iterator[Release]:
     """The release of these workloads, if its chart and its values can be found."""
     usual, installer = _usual(component, workloads, home), home.assignment.objects.get(deployer, {})
     origin = deployer if deployer.kind in (RELEASE, "Application") else stored_release(installer)
@@ -136,7 +180,7 @@ def _of_application(release: Release, source: Object, home: Home) -> Iterator[Re
     if chart:
         version = _version_in_labels(chart, release.workloads, home) or source.get("targetRevision", "")
         release = replace(release, chart=chart, repository=address, version=version, folder="")
-    if chart or release.component.repository or release.chart in home.charts:
+    if chart or release.component.repository or release.chart in home.charts or release.component not in COMPONENTS:
         yield release
 
 

@@ -12,9 +12,11 @@ from portkey_migrate.apps.network.routes import GATEWAY_API
 from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import in_order
 from portkey_migrate.apps.platform.seed import CUSTOM_DNS
+from portkey_migrate.commands.inspection import rook
 from portkey_migrate.commands.inspection.home import Home, describe
 from portkey_migrate.commands.inspection.overrides import traces_of_k3s
-from portkey_migrate.commands.inspection.releases import Release
+from portkey_migrate.commands.inspection.products import ROOK
+from portkey_migrate.commands.inspection.releases import Release, deployer_of
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
@@ -42,6 +44,7 @@ _CONSEQUENCES = {
     "networking.k8s.io": "their routes are not served",
     "upgrade.cattle.io": "no node is upgraded automatically",
     "notification.toolkit.fluxcd.io": "Flux sends and receives no notifications",
+    rook.GROUP: "Rook manages no pools, and runs no gateway or metadata server",
     "velero.io": "Velero makes no backups",
 }
 #: The product that brings each driver of volumes.
@@ -81,16 +84,25 @@ class Settings:
         self.definitions = _gateway_definitions(home, releases)
         kinds = ("Secret", "ConfigMap", "StorageClass", "PriorityClass")
         named = {key for release in releases if release.origin for key in self._named_in(release.values, [release.namespace], kinds)}
+        # One word, such as the type `loki` of a data source, is no reference to the Secret loki/loki of an app.
+        texts = " ".join(text for release in releases for text in texts_in(release.values))
+        namespaces = {release.namespace for release in releases}
+        named = {key for key in named if key.name != key.namespace or key.namespace in namespaces or f"{key.name}/{key.name}" in texts}
+        # A chart that names no class uses the default one, and Rook brings none.
+        named.update(key for key in self._assignment.index.of_kind("StorageClass") if self._is_served_by_rook(self._content(key)))
         self.for_charts = sorted(key for key in named if self._is_missing(key) and (key.kind != "StorageClass" or self._can_copy(key)))
         own = [key for key in self._assignment.keys("platform") if self._is_setting(key) and self._is_missing(key)]
         wanted = self._with_needs([*filter(self._can_copy, own), *self.for_charts]).difference(self.for_charts)
         self.copied = [ObjectKey.parse(name) for name in in_order(sorted(map(str, wanted)))]
         self._left = [key for key in own if key not in wanted and key not in self.for_charts]
 
-    def left_behind(self) -> Iterator[str]:
-        """One sentence for each consequence."""
+    def left_behind(self, releases: Sequence[Release]) -> Iterator[str]:
+        """One sentence for each consequence. `releases`: all that the plan can install. The templates of the owner often set no label."""
         names = defaultdict(list)
+        complete = {release.deployer for release in releases if release.folder and release.component.name != ROOK.name} - {None}
         for key in self._left:
+            if deployer_of(key, self._home) in complete or (key.kind == rook.CLUSTER and ROOK.name in self._products):
+                continue
             consequence = _CONSEQUENCES.get(group_and_kind(key.kind)[0], "they have no effect")
             names[consequence].append(describe(key._replace(kind=short_kind(key))))
         yield from (f"Left behind, so on Talos {consequence}: {listed(found, 20)}." for consequence, found in names.items())
@@ -116,6 +128,8 @@ class Settings:
         # An Application can have other sources beside its chart.
         is_rendered = key.kind in _NEEDED or "helm.sh/chart" in labels_of(self._assignment.objects[key])
         of_chart = deployers.release_of(key) in self._deployers or (is_rendered and deployers.source_of(key) in self._deployers)
+        if key.kind == "StorageClass" and self._is_served_by_rook(self._content(key)):
+            of_chart = False  # the chart renders a class only with its pool
         return not (of_product or of_chart or key.name == "kube-root-ca.crt" or (target is not None and key in target.cluster))
 
     def _can_copy(self, key: ObjectKey) -> bool:
@@ -138,7 +152,10 @@ class Settings:
         is_served = any(part in driver and product in self._products for part, product in _DRIVERS.items())
         is_served = is_served or (target is not None and any(other.get("provisioner") == driver for other in target.all("StorageClass")))
         names_disks = any(value_at(storage_class, f"parameters.{name}") for name in ("nodePath", "diskSelector", "nodeSelector", "clusterID"))
-        return is_served and not names_disks and not driver.endswith("no-provisioner")
+        return self._is_served_by_rook(storage_class) or (is_served and not names_disks and not driver.endswith("no-provisioner"))
+
+    def _is_served_by_rook(self, storage_class: dict[str, Any]) -> bool:
+        return ROOK.name in self._products and str(storage_class.get("provisioner")).endswith((".rbd.csi.ceph.com", ".cephfs.csi.ceph.com"))
 
     def _with_needs(self, keys: Iterable[ObjectKey]) -> set[ObjectKey]:
         """These objects with their Secrets and accounts, and with what keeps those Secrets up to date."""

@@ -22,6 +22,7 @@ from portkey_migrate.core.cluster.names import ARGOCD, CEPH_RBD, FLUX
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.yaml_writer import entry, value
 
+_SEED_THE_PLATFORM = ("seed-global-secrets", "seed-ceph-access")
 _INGRESSES = ("traefik", "ingress-nginx")
 #: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.
 _CLASSES = {NFS: NFS_CLASS, CEPH_RBD: CEPH_CLASS}
@@ -86,7 +87,7 @@ def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
             yield "task/vm-snapshots", "the simulated machines are no VMs"
         elif home.target is None and "ask" not in item.values:
             yield from ((f"{kind}/{item.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in item.values)
-        elif "copies" in item.values or "k3s:" in str(item.values.get("run")):
+        elif "copies" in item.values or "k3s:" in str(item.values.get("run")) or item.values.get("task") in _SEED_THE_PLATFORM:
             yield f"task/{item.values['task']}", "the simulated K3s lacks the values and settings of your platform"
 
 

@@ -18,12 +18,14 @@ from portkey_migrate.apps.assignment.assignment import assign
 from portkey_migrate.apps.assignment.objects import read_objects
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import example, installs
+from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import app_entry, files
 from portkey_migrate.commands.inspection.folders import refusals
 from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.phases import TALOS_RUNS
+from portkey_migrate.commands.inspection.releases import applications_in_git
 from portkey_migrate.commands.inspection.simulation import simulation
 from portkey_migrate.commands.session import git_files
 from portkey_migrate.commands.session.connections import Connections, environment
@@ -37,7 +39,7 @@ from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
-from portkey_migrate.core.text import count
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
 
@@ -74,7 +76,14 @@ _NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied h
 
 
 def init(
-    folder: Path, state: Path, options: Options, name: str = "", *, all_at_once: bool = False, other_migration: Callable[[Locked], None] = refuse
+    folder: Path,
+    state: Path,
+    options: Options,
+    name: str = "",
+    *,
+    repo: str = "",
+    all_at_once: bool = False,
+    other_migration: Callable[[Locked], None] = refuse,
 ) -> Result:
     """Writes a plan into `folder`, or compares the clusters with what was there when the plan was written."""
     name = name or _name_for(folder)
@@ -94,12 +103,19 @@ def init(
     _notice_other_migration(connections, state, other_migration)
     seen = f"K3s {version} on {count(len(home.machines), 'machine')}, with {count(len(home.apps), 'app')}"
     contexts = {side: connections.context(side) for side in ("source", *(["target"] if home.target is not None else []))}
-    if any((folder / "phases").glob("[!.]*.y*ml")):
-        connections.settings.remember(contexts)
+    repo = _checkout(repo, connections)
+    has_plan = any((folder / "phases").glob("[!.]*.y*ml"))
+    if not (repo or has_plan) and options.prompt is not None and (applications := applications_in_git(home)):
+        question = f"Git has the charts or values of {listed(applications)}. Path of your checkout (empty for none): "
+        repo = _checkout(options.prompt(question).strip(), connections)
+    if repo:
+        home = replace(home, charts=_charts(repo), values_in_git=cache(partial(values_in_file, repo)), files_in_git=cache(partial(_texts, repo)))
+    if has_plan:
+        connections.settings.remember(contexts, repo)
         return _compare(home, folder, state, seen)
     written, kept = _write(folder, files(home))
     not_simulated = _save(state, home, summary(home))
-    remembered = connections.settings.path if connections.settings.remember(contexts) else ""
+    remembered = connections.settings.path if connections.settings.remember(contexts, repo) else ""
     undecided, faults = _faults(folder)
     result = Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
     return result._replace(seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves))
@@ -152,7 +168,6 @@ def _read(name: str, connections: Connections) -> Home:
     names = {str(one["metadata"]["name"]) for one in source.all("Node")}
     vms = _vms(connections, names) if connections.settings.values.get("proxmox") else {}
     api = connections.kube("source").addresses()
-    repo = connections.settings.repo
 
     @cache
     def values_on_k3s(origin: ObjectKey) -> ChartValues | None:
@@ -160,14 +175,35 @@ def _read(name: str, connections: Connections) -> Home:
             return read_values(connections.kube("source"), origin) if "Secret" not in source.unread else None
         return None
 
-    return Home(
-        name, _timezone(), source, target, vms, _charts(repo), api_addresses=(api["host"], *api["addresses"]), values_on_k3s=values_on_k3s,
-        values_in_git=cache(partial(values_in_file, repo)),
-    )  # fmt: skip
+    return Home(name, _timezone(), source, target, vms, api_addresses=(api["host"], *api["addresses"]), values_on_k3s=values_on_k3s)
+
+
+def _checkout(given: str, connections: Connections) -> str:
+    """The Git checkout; "": there is none. The commands of the plan will use the one in the settings, so no other one is accepted."""
+    settings, path = connections.settings, Path(given).expanduser().resolve()
+    if not given:
+        return settings.repo
+    if not path.is_dir():
+        raise Usage(f"the checkout {path} is no folder", why="nothing was written", hint="migrate init --repo PATH")
+    if settings.repo and Path(settings.repo).resolve() != path:
+        raise Usage(f"your settings name another checkout, {settings.repo}", why=f"change `repo` in {settings.path}", hint="migrate init")
+    return str(path)
+
+
+def _texts(repo: str, folder: str) -> dict[str, str | None]:
+    """The files below a folder of the checkout. None: it is no readable text, as an archive or a link to a folder."""
+    top, texts = Path(repo, folder), dict[str, str | None]()
+    for file in sorted(file for file in top.rglob("*") if file.is_symlink() or file.is_file()):
+        try:
+            texts[str(file.relative_to(top))] = file.read_text(encoding="utf-8")
+        except (OSError, UnicodeError):
+            texts[str(file.relative_to(top))] = None
+    return texts
 
 
 def _warnings(home: Home) -> list[str]:
-    return [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *installs.doubts(home)]
+    commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
+    return [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
 
 
 def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:
@@ -275,7 +311,7 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     if home.target is not None and f"task: {TALOS_RUNS}" in "".join(
         file.read_text(encoding="utf-8") for file in (folder / "phases").glob("[!.]*.y*ml")
     ):
-        differences.append("Talos runs now. To plan with what it has, delete phases/ and talos/, and run `migrate init` again")
+        differences.append("Talos runs now. To plan with what it has, delete phases/, talos/ and git/, and run `migrate init` again")
     undecided, faults = _faults(folder)
     return Result(
         read_, _warnings(home), undecided=undecided, faults=faults, changes=differences, entries=entries, not_simulated=not_simulated,

@@ -257,6 +257,7 @@ class Plan:
     helper_images: Mapping[str, str] = field(default_factory=dict)  # by purpose, as in `core/cluster/own_pods.py`
     node_names: Mapping[str, str] = field(default_factory=dict)  # a node of K3s → the node of Talos that stands for it in copied workloads
     pod_files_left_behind: tuple[str, ...] = ()  # each as NAMESPACE/WORKLOAD:/PATH, without a slash at its end
+    carried_components: tuple[str, ...] = ()
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

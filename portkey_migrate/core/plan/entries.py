@@ -342,6 +342,9 @@ class MigrationFile(Entry):
     nodes: dict[Name, NodeEntry] = Field(default_factory=dict)
     node_names: dict[NodeName, NodeName] = Field(default_factory=dict, description="For a node of K3s: the node of Talos that stands for it.")
     leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
+    components: dict[Name, Literal["carry", "leave"]] = Field(
+        default_factory=dict, description="For a component of K3s: whether the tasks that name it in `component` are part of the plan."
+    )
     copy_kinds: list[KindName] = Field(
         default_factory=list,
         description="Custom resources that a move may create on Talos and that a rollback may delete there. An app with any other is refused, "
@@ -533,6 +536,7 @@ class ItemEntry(Entry):
     seen: str | None = Field(None, description="An alias of `done` with the name of a check.", json_schema_extra={"deprecated": True})
     timeout: Duration | None = Field(None, description="Limit for the commands in `run`, and again for `done` after them. Default: 10m.")
     undo: Commands | None = Field(None, description="Command for a rollback. Without it, a rollback leaves in place what `run` has installed.")
+    component: Name | None = Field(None, description="The task is part of the plan only if `components` in migration.yaml carries this one.")
     overrides: dict[str, Any] | None = Field(None, description="Values for the `helm upgrade` in `run`, by path. `null` takes out the value of K3s.")
     copies: list[CopiedName] | None = Field(None, description="Makes the task copy these objects of K3s: KIND/NAMESPACE/NAME, or KIND/NAME.")
     needs: Needs = Field(default_factory=dict)

@@ -92,6 +92,7 @@ class _Loader:
         self.faults: list[Fault] = []
         self.hash = hashlib.sha256()
         self.tasks: dict[str, Task] = {}
+        self.components: dict[str, Any] = {}  # as they are written, so also those that are not decided yet
         self.strategy: AllAtOnce | None = None
 
     def load(self) -> Plan | None:
@@ -116,6 +117,7 @@ class _Loader:
         files = [(name, doc, validate(PhaseFile, doc, self.faults)) for name, doc in phase_documents]
 
         self._check_migration(migration, migration_document)
+        self.components = plan_names.mapping(migration_document.value, "components")
         known = plan_names.by_kind(migration_document, apps_document, phase_documents)
         order = Order(self.names, known, [name for name, _ in phase_documents])
         entry = migration.all_at_once if migration is not None else None
@@ -159,6 +161,7 @@ class _Loader:
             all_at_once=self.strategy,
             relay_image=migration.relay_image,
             connection_wait=migration.connection_wait,
+            carried_components=tuple(name for name, choice in migration.components.items() if choice == "carry"),
             copy_kinds=tuple(migration.copy_kinds),
             leave_behind={
                 key: tuple(names) for key, names in migration.leave_behind.model_dump(by_alias=True, exclude={"pod_files"}).items() if names
@@ -300,7 +303,7 @@ class _Loader:
             self.faults.append(doc.fault(loc, f"should have exactly one of the keys {', '.join(kinds)}", " and ".join(given) or "none"))
             return None
         kind, name = given[0], getattr(entry, given[0])
-        for key in (*_TASK_KEYS, *aliases.ITEM_KEYS, "needs"):
+        for key in (*_TASK_KEYS, *aliases.ITEM_KEYS, "needs", "component"):
             if getattr(entry, key) and kind != "task":
                 self.faults.append(doc.fault((*loc, key, KEY), _why_not_here(key, kind), repr(key)))
         if kind != "task" and name not in order.known[kind]:
@@ -309,6 +312,8 @@ class _Loader:
             return None
         subject = f"{kind}/{name}"
         if kind == "task":
+            if self._is_left(entry, doc, loc):
+                return None
             self._task(name, entry, doc, loc, order)
         to = entry.to or self.names.goals[kind]
         if not order.check_state(kind, name, to, doc, (*loc, "to") if entry.to else (*loc, kind), self.faults):
@@ -320,6 +325,14 @@ class _Loader:
             return None
         order.add(subject, PlannedItem(place.phase, place.row, place.phase_name, to, doc, (*loc, kind)), self.faults)
         return PhaseItem(subject, to, _where(doc, (*loc, kind)))
+
+    def _is_left(self, entry: ItemEntry, doc: Document, loc: Loc) -> bool:
+        """Whether a task belongs to a component that stays on K3s."""
+        name = entry.component
+        if name is not None and name not in self.components:
+            what = f"`components` in migration.yaml lacks this name{did_you_mean(name, self.components)}"
+            self.faults.append(doc.fault((*loc, "component"), what, repr(name)))
+        return name is not None and self.components.get(name) == "leave"
 
     def _task(self, name: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
         kind, text = aliases.TASKS.get(name, name), ""

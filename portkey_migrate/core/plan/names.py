@@ -39,11 +39,13 @@ class Names:
 
 def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Document]]) -> dict[str, dict[str, bool]]:
     """Kind → name → whether it is a new machine. Tasks are declared where a phase names them."""
+    components = mapping(migration.value, "components")
+    items = (item for _, phase in phases for item in _items(phase) if components.get(str(item.get("component"))) != "leave")
     return {
         "phase": dict.fromkeys((name for name, _ in phases), False),
         "node": {name: isinstance(node, dict) and node.get("new") is not None for name, node in mapping(migration.value, "nodes").items()},
         "app": dict.fromkeys(mapping(apps.value, "apps"), False),
-        "task": {item["task"]: False for _, phase in phases for item in _items(phase) if isinstance(item.get("task"), str)},
+        "task": {item["task"]: False for item in items if isinstance(item.get("task"), str)},
     }
 
 

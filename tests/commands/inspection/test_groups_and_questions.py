@@ -41,7 +41,7 @@ def test_agent_moves_with_its_app_only_if_the_plan_names_it(tmp_path):
     home = home_with(manifest("Namespace//health"), *website("health", "health"), workload("DaemonSet/health/health-agent", pods=mounting("/proc")))
     plan = plan_of(home, tmp_path)
     assert [member.name for member in context_of(home, plan, "health").inventory.members] == ["health", "health-agent"]
-    assert "other-components-run" not in plan.tasks
+    assert plan.carried_components == ()
     plan.apps["health"] = replace(plan.apps["health"], select=(Selector("health"),))
     assert place_of(assign(home.source.cluster, plan), "DaemonSet/health/health-agent") == ("platform",)
 

@@ -11,9 +11,11 @@ import zipfile
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+import yaml
 
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.commands.inspection.contents import Contents
@@ -26,9 +28,11 @@ from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import Usage, WrongCluster
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.systems.settings import KubeContext, load_settings
-from tests.support.homes import load, write
+from portkey_migrate.systems.kube.helm_values import ChartValues
+from portkey_migrate.systems.settings import KubeContext, Settings, load_settings
+from tests.support.homes import home_with_objects, load, write
 from tests.support.lab_operator import canary, lab_operator
+from tests.support.manifests import manifest, workload
 
 MAX_CALLS = len(KINDS) + 5  # for each cluster: one for each kind, and a few for the list of kinds
 
@@ -75,6 +79,41 @@ def test_later_run_compares_with_the_plan_and_changes_nothing(tmp_path: Path) ->
         apps.write_text(re.sub(r"^  notes:", "  diary:", complete, flags=re.MULTILINE))
         without = json.loads(operator.run_command("init", "-o", "json").out)
         assert without["changes"] == ["new app notes", "app diary is gone"]
+
+
+@pytest.fixture
+def init_with_a_chart_in_git(tmp_path, monkeypatch):
+    """Runs `init` for a K3s whose Application `devices` has its chart in the checkout. Returns the phases and the `repo` of the settings."""
+    node = manifest("Node//box", status={"nodeInfo": {"kubeletVersion": "v1.34.3+k3s1"}})
+    application = manifest("Application/argocd/devices", {"source": {"path": "devices"}})
+    agent = workload("DaemonSet/devices/agent", pods={"hostPID": True}, labels={"argocd.argoproj.io/instance": "devices"})
+    home = replace(home_with_objects([node, application, agent]), values_on_k3s=lambda _: ChartValues({}))
+    (tmp_path / "checkout/devices").mkdir(parents=True)
+    (tmp_path / "checkout/devices/Chart.yaml").write_text("name: devices")
+    monkeypatch.setattr(inspect, "_read", lambda *_: home)
+    monkeypatch.setattr(inspect, "_notice_other_migration", lambda *_: None)
+
+    def run(repo="", prompt=None, settings=None):
+        file, context = tmp_path / "settings.yaml", SimpleNamespace(name="k3s", kubeconfig="config")
+        monkeypatch.setattr(inspect, "_connect", lambda *_: SimpleNamespace(settings=Settings(str(file), settings or {}), context=lambda _: context))
+        inspect.init(tmp_path, tmp_path / "state", Options(prompt=prompt), "home", repo=repo)
+        return "".join(phase.read_text() for phase in tmp_path.glob("phases/*")), yaml.safe_load(file.read_text()).get("repo")
+
+    return run
+
+
+@pytest.mark.parametrize("is_asked", [False, True])
+def test_first_run_gets_the_checkout_and_remembers_it(init_with_a_chart_in_git, tmp_path, is_asked):
+    checkout = str(tmp_path / "checkout")
+    phases, remembered = init_with_a_chart_in_git(prompt=lambda _: f"{checkout}\n") if is_asked else init_with_a_chart_in_git(checkout)
+    assert ("{repo}/devices" in phases, remembered) == (True, checkout)
+
+
+@pytest.mark.parametrize(("folder", "error"), [("typo", "is no folder"), ("checkout", "name another checkout")])
+def test_wrong_checkout_is_refused_before_anything_is_written(init_with_a_chart_in_git, tmp_path, folder, error):
+    with pytest.raises(Usage, match=error):
+        init_with_a_chart_in_git(str(tmp_path / folder), settings={"repo": "/other"})
+    assert not (tmp_path / "phases").exists()
 
 
 def test_app_is_found_in_the_plan_as_a_part_of_another(home_of: Callable[[str], Home], tmp_path: Path) -> None:

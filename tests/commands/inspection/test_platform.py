@@ -138,7 +138,7 @@ def test_each_release_is_installed_unless_it_acts_outside_or_its_repository_has_
     plan = plan_of(home_with(objects, {name: ChartValues({}, "ingress-nginx" if name in "ab" else name, "1.0.0") for name in (*images, "keda")}))
     carried = {found.release for task in plan.tasks.values() for found in helm.installations(task.commands.run) if found.origin}
     assert carried == {"a", "b", "c"}
-    assert "keda, flux" in plan.tasks["other-components-run"].text
+    assert (plan.tasks["carry-keda"].method, plan.tasks["carry-flux"].method) == ("ask", "ask")
 
 
 def test_chart_of_an_application_gets_its_files_and_not_the_root_of_gitops(plan_of):

@@ -1,10 +1,14 @@
 """Two apps of one Application of Argo CD move and roll back one at a time."""
 
+import shutil
+
 import pytest
+import yaml
 
 from portkey_migrate.core.model import value_at
 from portkey_migrate.lab import copies
 from tests.support.lab_operator import REPO, lab_operator
+from tests.support.manifests import workload
 
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 PLAN = REPO / "tests" / "plans" / "one-application"
@@ -52,6 +56,22 @@ def test_sync_on_talos_begins_with_the_last_commit_and_ends_with_any_rollback(op
     assert clusters(operator)[:2] == (None, POLICY)
     migrate(operator, "rollback app alpha")
     assert clusters(operator)[:2] == (None, None)
+
+
+def test_agent_that_the_plan_carries_arrives_with_the_last_commit(tmp_path):
+    plan = shutil.copytree(PLAN, tmp_path / "plan")
+    world = yaml.safe_load((plan / "world.yaml").read_text())
+    agent = workload("DaemonSet/house/shipper", pods={"hostPID": True}, spec={"selector": {"matchLabels": {"app": "shipper"}}})
+    world["apps"]["house"]["objects"].append(agent)
+    (plan / "world.yaml").write_text(yaml.safe_dump(world))
+    with (plan / "phases/migration.yaml").open("a") as settings:
+        settings.write("components: {shipper: carry}\n")
+    with lab_operator(tmp_path, str(plan / "world.yaml"), plan) as operator:
+        for _gate in ("prepared", "protected", "committed"):
+            migrate(operator, "advance phase 1-apps")
+            operator.wait(200)
+        assert clusters(operator)[:2] == (None, POLICY)
+        assert copies.load(operator.folder / "world").store.get("target", "DaemonSet", "house", "shipper") is not None
 
 
 def test_apps_that_move_side_by_side_do_not_replace_each_others_sync(operator):

@@ -30,10 +30,11 @@ STRATEGIES = ROLLING, ALL_AT_ONCE
     default=ROLLING,
     help="`rolling` moves apps and machines one by one. `all-at-once` stops everything and converts all machines in one evening.",
 )
+@click.option("--repo", metavar="PATH", default="", help="Your Git checkout, for the charts and values in it. It is added to your settings.")
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(name: str, example: str | None, strategy: str, shared: run_command.SharedOptions) -> None:
+def command(name: str, example: str | None, strategy: str, repo: str, shared: run_command.SharedOptions) -> None:
     """Reads your clusters and writes a plan for you to review.
 
     It changes nothing in a cluster, and never a plan that exists: run again, it shows what has changed in the clusters since.
@@ -46,7 +47,7 @@ def command(name: str, example: str | None, strategy: str, shared: run_command.S
         inspect.write_example(folder, all_at_once=ALL_AT_ONCE in (example, strategy))
         if example
         else inspect.init(
-            folder, state, shared.options(), name, all_at_once=strategy == ALL_AT_ONCE, other_migration=run_command.warn_of_other_migration
+            folder, state, shared.options(), name, repo=repo, all_at_once=strategy == ALL_AT_ONCE, other_migration=run_command.warn_of_other_migration
         )
     )
     with suppress(PlanInvalid):  # it can have values that the operator has to decide

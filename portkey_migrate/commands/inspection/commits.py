@@ -1,0 +1,45 @@
+"""The changes in Git without which a check will refuse an app. `migrate init` names them all, because those checks run only when Talos exists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import NamedTuple
+
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, generator_of, in_git, is_automated
+from portkey_migrate.apps.gitops.argocd.checks import TOLERATED, _reverts_pause
+from portkey_migrate.apps.storage.volsync import uses_restic
+from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.core.model import value_at
+from portkey_migrate.data.backups import KEEPS, keeps_enough
+
+#: From here the runs of a schedule are counted, so that the same cluster always gives the same plan.
+_ANY_DAY = datetime(2026, 1, 1, tzinfo=UTC)
+
+
+class Commit(NamedTuple):
+    change: str
+    task: str = ""  # waits for it, and prints its lines; "": only the check of each app does
+    check: str = ""
+
+
+def needed_commits(home: Home) -> Iterator[Commit]:
+    objects = home.assignment.objects
+    applications = {key.name: objects[key] for key in applications_of_apps(home.assignment, set())}
+    for key in home.assignment.index.of_kind("ApplicationSet"):
+        spec, generated = objects[key]["spec"], {name for name, found in applications.items() if generator_of(found) == key.name}
+        rules = (rule for rule in spec.get("ignoreApplicationDifferences") or () if TOLERATED.intersection(rule.get("jsonPointers") or ()))
+        tolerated = {name for rule in rules for name in generated if rule.get("name") in (None, "", name)}
+        if generated - tolerated and value_at(spec, "syncPolicy.applicationsSync") != "create-only":
+            change = f"let ApplicationSet {key.name} ignore /spec/syncPolicy of its Applications, or it restarts a stopped app"
+            yield Commit(change, "argocd-tolerates-a-pause", "applicationsets-tolerate-a-pause")
+    for parent in (parent for parent in home.source.all("Application") if in_git(parent, "Application")):
+        if any(is_automated(found) and _reverts_pause(parent, name) for name, found in applications.items()):
+            name = parent["metadata"]["name"]
+            yield Commit(f"let Application {name} ignore /spec/syncPolicy/automated of its Applications, or it restarts a stopped app")
+    backups = (key for app in home.assignment.apps.values() for key in app.of_kind("ReplicationSource") if uses_restic(objects[key]))
+    if few := sorted({f"{key.namespace}/{key.name}" for key in backups if not keeps_enough(objects[key], _ANY_DAY).passes}):
+        yield Commit(f"let these ReplicationSources retain {KEEPS} backups: {', '.join(few)}", "source-renders-retain", "retain-is-rendered")
+    on_talos = {found["metadata"]["name"]: found for found in home.target.all("Application")} if home.target is not None else {}
+    if restoring := [name for name, found in applications.items() if in_git(on_talos.get(name, found), "ReplicationDestination")]:
+        yield Commit(f"take the ReplicationDestinations out of these Applications, or Talos restores old backups: {', '.join(restoring)}")

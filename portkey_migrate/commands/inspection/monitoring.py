@@ -1,0 +1,47 @@
+"""kube-prometheus-stack on Talos. Each cluster runs its own, but the workloads that move as an app wait there with 0 replicas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from portkey_migrate.apps.assignment.objects import short_kind
+from portkey_migrate.apps.objects.copying import DEFINITION
+from portkey_migrate.commands.inspection.apps import FoundApp
+from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.inspection.products import MONITORING
+from portkey_migrate.commands.inspection.releases import Release, charts_of, whole_release
+from portkey_migrate.core.model.changes import ObjectKey
+
+GROUP = "monitoring.coreos.com"
+#: By kind: the value with its replicas. The Deployments of the owner's templates have none, so they are scaled after Helm.
+_REPLICAS = {"Alertmanager": "alertmanager.alertmanagerSpec.replicas", "Prometheus": "prometheus.prometheusSpec.replicas"}
+
+
+def for_talos(home: Home) -> dict[str, Release]:
+    """The releases that Talos lacks, by the name of their app."""
+    apps = (app for app in home.apps if app.installed and MONITORING.name in home.missing)
+    return {app.name: release for app in apps if (release := _release_of(app, home))}
+
+
+def definitions(home: Home) -> list[ObjectKey]:
+    """The definitions that the other charts need for their monitors. They come first, because the monitoring needs those charts in turn."""
+    keys = [ObjectKey(DEFINITION, "", f"{plural}.{GROUP}") for plural in ("podmonitors", "prometheusrules", "servicemonitors")]
+    return [key for key in keys if key in home.source.cluster] if for_talos(home) else []
+
+
+def _release_of(app: FoundApp, home: Home) -> Release | None:
+    operated = [short_kind(key) for key in app.workloads if key.kind != "Deployment"]
+    if sorted(operated) not in (["Alertmanager"], ["Alertmanager", "Prometheus"]):
+        return None  # the values reach only one of each
+    release = whole_release(MONITORING, app.workloads, home, beside=home.assignment.keys("platform"))
+    if release is None or app.namespaces != (release.namespace,) or MONITORING.chart not in charts_of(release, home).values():
+        return None
+    return replace(release, stopped=app.workloads)
+
+
+def stopping_options(release: Release, home: Home) -> Iterator[str]:
+    """The options of Helm that keep the app from starting. As `overrides` they would get into Git, and stop it again after its move."""
+    for prefix in (prefix for prefix, chart in charts_of(release, home).items() if chart == MONITORING.chart):
+        for kind in (kind for kind in map(short_kind, release.stopped) if kind in _REPLICAS):
+            yield from ("--set", f"{prefix}{_REPLICAS[kind]}=0")

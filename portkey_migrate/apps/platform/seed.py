@@ -20,7 +20,7 @@ from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 
 #: Secrets that belong to one cluster.
-NOT_COPIED = ("kubernetes.io/service-account-token", "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
+_NOT_COPIED = ("kubernetes.io/service-account-token", "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
 #: By these annotations, cert-manager knows who has issued a certificate. Without them it requests a new one.
 _ISSUED = "cert-manager.io/"
 #: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
@@ -131,7 +131,7 @@ _Found = Iterator[tuple[str, Mapping[str, Any]]]
 
 
 def _of_namespace(context: Context, namespace: str) -> _Found:
-    return (("Secret", one) for one in context.list("source", "Secret", namespace) if one.get("type") not in NOT_COPIED)
+    return (("Secret", one) for one in context.list("source", "Secret", namespace) if one.get("type") not in _NOT_COPIED)
 
 
 def _global_secrets(context: Context) -> _Found:

@@ -9,11 +9,10 @@ from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
-from portkey_migrate.apps.assignment.objects import CLAIM
+from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
-from portkey_migrate.apps.platform.seed import NOT_COPIED
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
@@ -166,7 +165,7 @@ class Home:
         index, on_talos = self.assignment.index, self.target.cluster if self.target is not None else ()
         generators = (key for key in index.of_kind("Job", "CronJob", "ServiceAccount") if key.name.startswith(PlatformNames.secret_generators))
         namespaces = {*PlatformNames.global_secrets, *(key.namespace for key in generators)} - {"kube-system"}  # that has the Secrets of K3s itself
-        secrets = (key for key in index.of_kind("Secret") if key not in on_talos and index.objects[key].get("type") not in NOT_COPIED)
+        secrets = (key for key in index.of_kind("Secret") if key not in on_talos and not _is_of_its_cluster(index.objects[key]))
         return sorted(namespaces.intersection(key.namespace for key in secrets))
 
     def talos_serves(self, group: str) -> bool:
@@ -181,6 +180,11 @@ class Home:
         product = self.products[side == "target"].ingress
         found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
         return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
+
+
+def _is_of_its_cluster(secret: Mapping[str, Any]) -> bool:
+    """Whether a Secret is a release of Helm or a token. Only its metadata is read, which lacks its type."""
+    return labels_of(secret).get("owner") == "helm" or "kubernetes.io/service-account.name" in annotations_of(secret)
 
 
 def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:

@@ -313,8 +313,8 @@ def _gets_default_ceph_classes(home: Home) -> bool:
     """Whether the plan installs Rook, and K3s has the default classes that `storage-carries-a-write` needs."""
     drivers = {str(found.get("provisioner")) for found in home.source.all("StorageClass") if is_default_class(found)}
     snapshots = home.source.all("VolumeSnapshotClass.snapshot.storage.k8s.io")
-    drivers &= {found.get("driver") for found in snapshots if annotations_of(found).get("snapshot.storage.kubernetes.io/is-default-class") == "true"}
-    return bool(rook.for_talos(home).releases) and any(driver.endswith(".csi.ceph.com") for driver in drivers)
+    has_snapshots = any(annotations_of(found).get("snapshot.storage.kubernetes.io/is-default-class") == "true" for found in snapshots)
+    return bool(rook.for_talos(home).releases) and has_snapshots and any(driver.endswith(".csi.ceph.com") for driver in drivers)
 
 
 def _storage(home: Home) -> Iterator[Item]:

@@ -66,6 +66,23 @@ def test_rook_gets_its_access_and_its_classes_but_no_pools(tmp_path):
     assert {str(key) for key in carried_settings(plan.tasks.values())} == {"StorageClass//blocks"}
 
 
+@pytest.mark.parametrize(("is_default", "asks"), [("true", False), ("false", True)])
+def test_plan_asks_about_ceph_only_if_a_default_class_is_missing(tmp_path, is_default, asks):
+    """`init` reads the VolumeSnapshotClass without its driver."""
+    driver, default = "ceph.rbd.csi.ceph.com", "kubernetes.io/is-default-class"
+    home = rook_in_git(
+        manifest("StorageClass//usual", provisioner=driver, annotations={f"storageclass.{default}": "true"}),
+        manifest("VolumeSnapshotClass.snapshot.storage.k8s.io//usual", annotations={f"snapshot.storage.{default}": is_default}),
+        workload("Deployment/diary/diary", claims=["pages"]),
+        manifest(
+            "PersistentVolumeClaim/diary/pages", {"volumeName": "pages", "resources": {"requests": {"storage": "1Gi"}}}, status={"phase": "Bound"}
+        ),
+        manifest("PersistentVolume//pages", {"csi": {"driver": driver, "volumeAttributes": {"clusterID": "ceph", "pool": "a", "imageName": "b"}}}),
+    )
+    plan = plan_of(home, tmp_path)
+    assert ("ceph-works-on-talos" in plan.tasks, "storage-carries-a-write" in plan.tasks) == (asks, True)
+
+
 def test_flux_takes_rook_over_without_the_default_pools_of_its_chart(tmp_path):
     objects = [*from_flux("rook-ceph-operator", "rook/ceph"), *from_flux("nas", "ceph/ceph"), manifest("Secret/edge/rook-csi-rbd-node")]
     objects.append(manifest("CephCluster.ceph.rook.io/edge/nas", EXTERNAL, **of_release("edge", "nas")))
@@ -148,7 +165,8 @@ def test_generated_secrets_are_seeded_before_any_chart(tmp_path):
     plan = plan_of(home_with(objects), tmp_path / "new")
     assert plan.source.names.global_secrets == ("vault",)
     assert [*plan.tasks].index("seed-global-secrets") < [*plan.tasks].index("install-metrics-server")
-    assert "seed-global-secrets" not in plan_of(home_with(objects, target=objects), tmp_path / "seeded").tasks
+    release = manifest("Secret/vault/sh.helm.release.v1.vault.v1", labels={"owner": "helm"})
+    assert "seed-global-secrets" not in plan_of(home_with([*objects, release], target=objects), tmp_path / "seeded").tasks
 
 
 # ---- other components ----

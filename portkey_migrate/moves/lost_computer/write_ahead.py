@@ -138,6 +138,7 @@ class WriteAhead:
     subjects: Subjects
     copies: CopyStore
     _stored: dict[int, Mapping[str, Expected]] = field(default_factory=dict)  # by transition: its forecast in the latest copy
+    _created: dict[int, set[Ref]] = field(default_factory=dict)  # by transition: what it has created since that copy
     _arrived: set[str] = field(default_factory=set)  # subjects that have come to a gate, and have no forecast from there
 
     def before_attempt(self, transition: Transition, row: Row, context: Context) -> None:
@@ -147,8 +148,12 @@ class WriteAhead:
         expected, change = self._stored.get(transition.id, {}).get(row.name), row.change
         # A deletion without an undo leaves nothing to know, and is simply repeated. The end of a migration has hundreds.
         is_repeatable = transition.id in self._stored and change is not None and has_annotations(change.ref) and change.after is None and not row.undo
-        if not is_repeatable and (expected is None or not expected.is_like(row)):
+        # A restore knows only by its object that a creation has happened, so that object must not go before a copy has the reply.
+        hides_a_step = change is not None and change.after is None and change.ref in self._created.get(transition.id, ())
+        if hides_a_step or (not is_repeatable and (expected is None or not expected.is_like(row))):
             self.store(transition, context)
+        if change is not None and change.call == "create" and has_annotations(change.ref):
+            self._created.setdefault(transition.id, set()).add(change.ref)
 
     def store(self, transition: Transition, context: Context) -> None:
         """Stores a copy with a new forecast, unless that would lengthen the downtime of this app."""
@@ -156,6 +161,7 @@ class WriteAhead:
             return
         steps = self._record_forecast(transition.subject, context).get(transition.reaches, {})
         self._stored[transition.id] = steps if self.copies.store(transition.subject) else {}
+        self._created.pop(transition.id, None)
 
     def on_event(self, event: Mapping[str, Any]) -> None:
         """Stores a copy at each gate. That of a rollback waits for the end of the command, because other apps may be down."""

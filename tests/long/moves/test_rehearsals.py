@@ -108,7 +108,7 @@ def test_move_continues_while_its_own_backup_runs(home: Path, tmp_path: Path) ->
 
 def test_delayed_duplicate_does_no_harm(home: Path, tmp_path: Path) -> None:
     """The patch that opens the fence arrives a second time, after the next read."""
-    document = rehearse_speedtest(home, tmp_path, fault="delayed-duplicate@42")
+    document = rehearse_speedtest(home, tmp_path, fault="delayed-duplicate@44")
     assert (document["verdict"], document["reasons"]) == ("clean", [])
     (hit,) = document["faults"][0]["hit"]
     assert hit["at"] == "PATCH namespaces/speedtest@target 2.2#1", "give the number of the call that opens the fence"

@@ -76,6 +76,19 @@ _USUAL_APIS = (
     "gateway.networking.k8s.io/v1",
     "snapshot.storage.k8s.io/v1",
 )
+#: The options that a HelmRelease or an Application can state too, or that leave no trace in the release.
+_PLAIN = (
+    *_OF_VALUES,
+    "--repo",
+    "--version",
+    "--namespace",
+    "--kube-context",
+    "--install",
+    "--create-namespace",
+    "--take-ownership",
+    "--wait",
+    "--timeout",
+)
 _OWN_FOLDER = ("{repo}", "{plan}", "/", ".")
 
 
@@ -90,6 +103,31 @@ class Installation:
     options: tuple[Words, ...]  # each option with its value, as it was written
 
     @property
+    def words(self) -> Words:
+        return (self.program, self.verb, self.release, self.chart, *(word for option in self.options for word in option))
+
+    @property
+    def key(self) -> ObjectKey:
+        """Where Helm stores the release."""
+        return ObjectKey(RELEASE, self._last("--namespace") or "default", self.release)
+
+    @property
+    def repository_and_chart(self) -> tuple[str, str]:
+        """The address of its repository, and the name that the chart has there."""
+        address, _, name = self.chart.rpartition("/")
+        return self._last("--repo") or address, name
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it only installs a chart with some values, from a repository that needs no login."""
+        is_public = re.fullmatch(r"(https?|oci)://[^@?]+", self.repository_and_chart[0]) and not self.chart.endswith(".tgz")
+        return bool(is_public) and all(_name(option) in _PLAIN for option in self.options)
+
+    @property
+    def value_files(self) -> list[str]:
+        return self._values_of("--values")
+
+    @property
     def has_repository(self) -> bool:
         """False: the chart is a folder or an archive of the operator."""
         return bool(self._options(["--repo"])) or ("/" in self.chart and not self.chart.startswith(_OWN_FOLDER))
@@ -97,7 +135,7 @@ class Installation:
     @property
     def version(self) -> str:
         """The version that the command asks for; "": the newest."""
-        return "".join(self._options(["--version"])[-1:]).removeprefix("--version=")
+        return self._last("--version")
 
     @property
     def archive(self) -> str:
@@ -139,9 +177,23 @@ class Installation:
         options = (word for option in self.options if _name(option) not in _DOWNLOAD for word in option)
         return (self.program, self.verb, self.release, path, *options)
 
+    def again(self, version: str, file: str) -> Words:
+        """The same installation in a form that can be repeated, with all its values from one file. `version`: "" keeps that of the command."""
+        replaced = ("--install", "--version", *_OF_VALUES)
+        options = (word for option in self.options if _name(option) not in replaced for word in option)
+        pinned = ("--version", version or self.version) if self.has_repository and (version or self.version) else ()
+        return (self.program, "upgrade", "--install", self.release, self.chart, *pinned, *options, "--values", file)
+
     def history(self) -> Words:
         """Prints the newest revision of the release. `helm status` would also print its values, which can be secret."""
         return (self.program, "history", self.release, "--max", "1", "--output", "json", *self._options(_OF_CLUSTER))
+
+    def _values_of(self, name: str) -> list[str]:
+        """A value is the next word, or it follows its option as in `--namespace=a` and `-na`."""
+        return [option[-1] if option[1:] else re.sub(r"^(--[^=]*|-.)=?", "", option[0]) for option in self.options if _name(option) == name]
+
+    def _last(self, name: str) -> str:
+        return "".join(self._values_of(name)[-1:])
 
     def _options(self, names: Collection[str]) -> Words:
         return tuple(word for option in self.options if _name(option) in names for word in option)

@@ -29,22 +29,28 @@ spec:
 class ArgoCdHome(OwnClusters):
     """Talos has Traefik, Ceph's class and Argo CD, but no cert-manager, no project and no password for Git."""
 
-    def __init__(self, folder, installed, site, stack):
+    apps = APPS
+
+    def __init__(self, folder, installed, site, stack, *, talos_is_empty=False):
         self.ceph = Ceph(site, folder / "ceph")
         stack.callback(self.ceph.stop)
         self.repository = argocd.Repository(site, folder / "repositories")
         stack.callback(self.repository.stop)
-        (folder / "chart-repository").mkdir()
-        server = charts.serve(site, folder / "chart-repository", {"cert-manager": "1.2.3"}, **{"cert-manager": lambda: PLATFORM_CHART})
+        self.charts = folder / "chart-repository"
+        server = charts.serve(site, self.charts, {"cert-manager": "1.2.3"}, **{"cert-manager": lambda: PLATFORM_CHART})
         stack.callback(server.server_close)
         stack.callback(server.shutdown)
-        super().__init__(folder, installed, site, stack, ("coredns", "traefik", "argocd"))
+        super().__init__(folder, installed, site, stack, ("coredns", "traefik", "argocd"), talos_is_empty=talos_is_empty)
         for cluster in self.clusters:
             cluster.wait_for_workloads("argocd")
         self.drivers = [CephCsi(self.ceph, cluster) for cluster in self.clusters]
         for driver in self.drivers:
             stack.callback(driver.stop)
         self.edit(self.settings, {"ceph": self.ceph.settings})
+
+    def lose_talos(self):
+        super().lose_talos()
+        self.stack.callback(CephCsi(self.ceph, self.target).stop)
 
     def bootstrap(self):
         self.repository.commit(REPOSITORY)

@@ -146,17 +146,33 @@ class Case(Operator):
 class OwnClusters(Case):
     """A case that changes too much for the shared clusters. K3s runs on the machine porch, and Talos on loft."""
 
-    def __init__(self, folder, installed, site, stack, components):
-        """`stack`: an ExitStack, which ends all that is started here. `components`: the files of `site/platform/` that both get."""
-        clusters = []
-        for name, address, distribution in (("porch", "192.168.1.60", K3S), ("loft", "192.168.1.61", TALOS)):
-            clusters.append(Cluster(site.add_machine(name, address), distribution, components))
-            stack.callback(clusters[-1].machine.remove)
-            stack.callback(clusters[-1].stop)
+    def __init__(self, folder, installed, site, stack, components, *, talos_is_empty=False):
+        """`stack`: an ExitStack, which ends all that is started here. `components`: the files of `site/platform/` that both get.
+
+        An empty Talos has only its network and DNS.
+        """
+        self.site, self.stack = site, stack
+        of_talos = ("coredns",) if talos_is_empty else components
+        clusters = [self._add("porch", "192.168.1.60", K3S, components), self._add("loft", "192.168.1.61", TALOS, of_talos)]
         with ThreadPoolExecutor() as threads:
             list(threads.map(Cluster.start, clusters))
         super().__init__(folder, installed, site, *clusters)
         stack.callback(self.stop_users)
+        if "traefik" not in of_talos:  # by a Service with an address, `migrate init` sees that Talos needs no MetalLB
+            self.target.kubectl("create", "service", "loadbalancer", "first", "--namespace=kube-system", "--tcp=9")
+
+    def _add(self, name, address, distribution, components):
+        cluster = Cluster(self.site.add_machine(name, address), distribution, components)
+        self.stack.callback(cluster.machine.remove)
+        self.stack.callback(cluster.stop)
+        return cluster
+
+    def lose_talos(self):
+        """Replaces Talos by an empty cluster on the machine gable."""
+        self.target.stop()
+        self.target = self.clusters[1] = self._add("gable", "192.168.1.62", TALOS, ("coredns",))
+        self.target.start()
+        self.environment["KUBECONFIG"] = str(self.target.kubeconfig)
 
     def do(self, command, status=0):
         """Runs `migrate COMMAND` on a terminal, and agrees to all that it asks."""

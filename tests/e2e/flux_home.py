@@ -4,8 +4,8 @@ import re
 
 from tests.e2e import programs
 from tests.e2e.case import CASES, OwnClusters
-from tests.e2e.site import charts
-from tests.e2e.site.flux import API, Flux, is_ready
+from tests.e2e.site import charts, platforms
+from tests.e2e.site.flux import API, Git, is_ready
 from tests.e2e.site.helm_controller import HelmController
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
@@ -17,17 +17,27 @@ VERSIONS = {"cert-manager": "v1.18.2", "traefik": "37.1.0", "wiki": "1.0.0"}
 class FluxHome(OwnClusters):
     """Talos has storage, a load balancer and Flux' controllers, but no ingress, source, key or variable."""
 
-    def __init__(self, folder, installed, site, stack):
-        super().__init__(folder, installed, site, stack, ("coredns", "local-path"))
-        server = stack.enter_context(charts.serve(site, folder / "charts", VERSIONS, wiki=(REPOSITORY / "wiki-chart.tpl").read_text))
+    apps = ("blog", "notes", "wiki")
+
+    def __init__(self, folder, installed, site, stack, *, talos_is_empty=False):
+        super().__init__(folder, installed, site, stack, ("coredns", "local-path"), talos_is_empty=talos_is_empty)
+        self.charts = folder / "charts"
+        server = stack.enter_context(charts.serve(site, self.charts, VERSIONS, wiki=(REPOSITORY / "wiki-chart.tpl").read_text))
+        stack.callback(server.server_close)
         stack.callback(server.shutdown)
+        for cluster in [self.source] if talos_is_empty else self.clusters:
+            platforms.define(cluster, ["helm-controller"])
+            platforms.install(cluster, ["flux"])
         for cluster in self.clusters:
             stack.callback(HelmController(cluster).stop)
-        self.git = Flux(site, *self.clusters).git
+        self.git = Git(site, self.clusters, {})
         stack.callback(self.git.stop)
-        # By a Service with an address, `migrate init` sees that Talos needs no MetalLB.
-        self.target.kubectl("create", "service", "loadbalancer", "first", "--namespace=kube-system", "--tcp=9")
         self._written = {}
+
+    def lose_talos(self):
+        super().lose_talos()
+        self.stack.callback(HelmController(self.target).stop)
+        self.git.serve(self.target)
 
     def bootstrap(self):
         """Encrypts the Secrets, commits all files, and does on K3s what `flux bootstrap` does."""

@@ -4,8 +4,6 @@ import re
 import shutil
 from copy import deepcopy
 
-import yaml
-
 from tests.e2e import programs
 from tests.e2e.case import Case
 from tests.e2e.operating import PLAN_NAME
@@ -57,25 +55,7 @@ class Home(Case):
         target = {"vip": VIP, "takes-over-vip": K3S_ADDRESS, "talos": VERSION, "kubernetes": f"v{programs.KUBERNETES}", "machines": machines}
         self.edit("migration.yaml", {"target": target, "nodes": {name: {"mac": host.machine.mac} for name, host in self.hosts.items()}})
         self.edit("apps.yaml", {"defaults": {"soak": "1s", "outage": "10m"}})
-        self._charts = charts.serve(self.site, self.folder.parent / "charts", self._use_local_charts())
-
-    def _use_local_charts(self):
-        """Replaces the address of each chart in the plan, as the owner of a mirror would. Returns the version of each chart.
-
-        The snapshot controller comes from a Git repository, and no storage here has snapshots, so its task is deleted.
-        """
-        versions = {}
-        for file in (self.folder / "phases").glob("[0-9]*.yaml"):
-            phase = yaml.safe_load(file.read_text())
-            phase["do"] = [row for row in phase["do"] if "run" not in row or row["task"] != "install-snapshot-controller"]
-            for task in (row for row in phase["do"] if "run" in row):
-                for words in task["run"] if isinstance(task["run"][0], list) else [task["run"]]:
-                    if "--repo" in words:
-                        at = words.index("--repo")
-                        versions[words[at - 1]] = words[words.index("--version") + 1]
-                        words[at + 1] = charts.URL
-            file.write_text(yaml.safe_dump(phase, sort_keys=False))
-        return versions
+        self._charts = charts.serve(self.site, self.folder.parent / "charts", charts.use_in_plan(self.folder))
 
     def stop_charts(self):
         if self._charts is not None:

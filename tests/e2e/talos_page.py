@@ -1,4 +1,4 @@
-"""Follows the page that `migrate talos` writes, as its owner would: the commands are read from it, and run in a shell."""
+"""Follows a page that `migrate talos` or `migrate git` writes, as its owner would: the commands are read from it, and run in a shell."""
 
 import re
 import subprocess

@@ -12,7 +12,7 @@ from tests.e2e.site.flux import API, is_ready
 from tests.e2e.site.waiting import wait_for
 from tests.support.lab_operator import encodings
 
-APPS = ("blog", "notes", "wiki")
+APPS = FluxHome.apps
 BLOCKED = 3
 ISSUER = "/apis/cert-manager.io/v1/clusterissuers/acme"
 EXTRA_PORT = "http://blog.home.arpa:8081/"

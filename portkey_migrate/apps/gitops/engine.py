@@ -7,23 +7,25 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder
 from portkey_migrate.apps.objects.choice import changing_class, copy_objects, objects_to_copy, refuse_unlisted_kinds
+from portkey_migrate.apps.platform.installed import installed_releases, planned_profiles, profiles_of
 from portkey_migrate.apps.platform.product import ingress_of
 from portkey_migrate.apps.storage.volsync import CopyBackupRepository, CopyBackupSchedule
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.migration import PlannedCall
-from portkey_migrate.core.model import AppInventory, Side, value_at
+from portkey_migrate.core.model import AppInventory, Side, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.results import CheckResult, skip
+from portkey_migrate.systems.kube import kube_of
 
 #: Annotations that only one ingress controller understands.
 _OF_A_CONTROLLER = ("traefik.ingress.kubernetes.io/", "nginx.ingress.kubernetes.io/")
@@ -106,6 +108,18 @@ class GitOps:
         """The objects of the engine that are paused or in no Git, each as the reason and the name."""
         return ()
 
+    def releases_of_the_owner(self, on_talos: ClusterObjects) -> Iterable[ObjectKey]:
+        """The Helm releases that the engine installs from the owner's own files."""
+        return ()
+
+    def needed_to_read_git(self, on_talos: ClusterObjects) -> Iterable[ObjectKey]:
+        """The objects that a new cluster needs before the engine can apply its folder, also if Git has them."""
+        return ()
+
+    def has_inline_settings(self, deployer: Object, /) -> bool:
+        """Whether an object of the engine on Talos has fields that can be secret, so that its file in the folder may lack them."""
+        return False
+
     def read_folder(self, context: Context, *, is_live: bool = False) -> TalosFolder:
         """The folder for the clusters as they are now. Raises `Blocked` if there is none."""
         folder = self.folder(folder_request(context, self.folder_kinds, is_live=is_live))
@@ -124,15 +138,30 @@ def objects_on_talos(context: Context, kinds: Iterable[str]) -> ClusterObjects:
     return ClusterObjects.from_manifests(manifests)
 
 
-def folder_request(context: Context, kinds: Iterable[str], *, is_live: bool = False) -> FolderRequest:
+def folder_request(context: Context, kinds: Sequence[str], *, is_live: bool = False) -> FolderRequest:
     """Once Talos has its root, a commit can take effect at once (`is_live`). From then on the folder has only what has moved."""
     require_all_kinds(context)
     on_talos, migration, apps = objects_on_talos(context, kinds), context.migration, context.plan.apps
     is_live = is_live or any(key.name == ROOT for key in on_talos)
     moved = {name for name in apps if migration.reached(f"app/{name}", "committed") and not migration.has_open_rollback(f"app/{name}")}
     waiting = {name for name in apps if (is_live and name not in moved) or migration.reached(f"app/{name}", "forgotten")}
-    tasks = [task for task in context.plan.tasks.values() if not is_live or migration.reached(f"task/{task.name}", "done")]
-    return FolderRequest(read_assignment(context), on_talos, context.names("target"), installed_apps(context), waiting, tasks)
+    assignment, done = read_assignment(context), done_tasks(context)
+    tasks = done if is_live else list(context.plan.tasks.values())
+    request = FolderRequest(assignment, on_talos, context.names("target"), installed_apps(context), waiting, tasks)
+    if not context.has_target:
+        return request
+    releases = installed_releases(done, context)
+    apis = set[str]()
+    for kind in kinds if releases else ():
+        with suppress(NotServed):
+            apis.update(kube_of(context, "target").kind(kind).api_versions)
+    namespaces = (context.get(key.ref("target")).object for key in assignment.index.of_kind("Namespace") if assignment.deployers.source_of(key))
+    profiles = planned_profiles(done, context.plan.home) | profiles_of(namespaces)
+    return replace(request, releases=releases, apis=apis, profiles=profiles)
+
+
+def done_tasks(context: Context) -> list[Task]:
+    return [task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")]
 
 
 def installed_apps(context: Context) -> set[str]:

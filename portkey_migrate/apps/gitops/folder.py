@@ -14,8 +14,9 @@ from posixpath import normpath
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Task
+from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.yaml_writer import document
@@ -39,6 +40,9 @@ class FolderRequest:
     installed: Collection[str] = ()  # the apps that Talos has from elsewhere
     waiting: Collection[str] = ()  # the apps that Git must not start on Talos
     tasks: Sequence[Task] = ()  # those of the plan whose releases and settings Git can take over
+    releases: Mapping[ObjectKey, InstalledRelease] = field(default_factory=dict)  # what the plan has installed so far
+    apis: Collection[str] = ()  # the API versions in which Talos serves `GitOps.folder_kinds`; needed only with `releases`
+    profiles: Mapping[str, str] = field(default_factory=dict)  # of Pod Security on Talos, by namespace
 
 
 @dataclass(frozen=True)
@@ -62,6 +66,11 @@ class TalosFolder:
     objects: Sequence[Object]  # without the root and the marker
     notes: Mapping[str, Sequence[str]] = field(default_factory=dict)  # why things do not come from Git → their names
     to_prepare: tuple[ObjectKey, ...] = ()  # the arguments of `GitOps.take_over`
+    of_the_owner: Collection[ObjectKey] = ()  # the objects and Helm releases that it deploys from the owner's files, as far as that is known
+
+    @property
+    def deploys(self) -> set[ObjectKey]:
+        return {*self.of_the_owner, *map(ObjectKey.of, self.objects)}
 
     @property
     def digest(self) -> str:
@@ -106,6 +115,11 @@ def locate(chosen: str, beside: str, deployed: Iterable[str]) -> Location:
             return Location(str(top).removeprefix("/"), is_hidden=any(top.is_relative_to(path) for path in taken))
     what = f"Talos cannot get the folder {str(candidates[0]).removeprefix('/') or '.'} in Git, because a cluster deploys files from it"
     raise Blocked(what, why="name an unused folder in phases/migration.yaml: target: {git-folder: PATH}", hint="migrate git")
+
+
+def path_of(root: Object) -> str:
+    """The folder in the repository that the root object of either engine deploys."""
+    return str(_in_repository(value_at(root, "spec.path") or value_at(root, "spec.source.path") or "")).removeprefix("/")
 
 
 def _in_repository(path: str) -> PurePosixPath:

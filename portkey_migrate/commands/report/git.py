@@ -8,8 +8,16 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 from portkey_migrate.core.text import count, listed, shell_word
+from portkey_migrate.moves.rebuild.page import Needs
 
 _SHOWN = 8
+_NEEDS = {
+    "objects": "a saved copy of",
+    "values": "the saved Helm values of",
+    "installations": "your own installation of",
+    "tasks": "what these tasks have done",
+    "unread": "maybe more, because Talos has not listed these kinds for `migrate`",
+}
 
 
 class GitPage(NamedTuple):
@@ -21,23 +29,47 @@ class GitPage(NamedTuple):
     changed: Sequence[str]
     removed: Sequence[str]
     notes: Mapping[str, Sequence[str]]
+    readme: str = ""  # the page of a rebuild; "": Talos does not exist yet
+    needs: Needs = Needs()
+    edits: Sequence[str] = ()  # a sentence for each edited file of the rebuild that is outdated
+
+    def local(self, path: str) -> str:
+        """A path in the repository as the operator finds it here."""
+        return os.path.relpath(f"{self.directory}/{path}")
 
     def names(self) -> list[str]:
         return list(self.files)
 
     def document(self) -> dict[str, Any]:
-        return {"kind": "GitFolder", **self._asdict()}
+        return {"kind": "GitFolder", **self._asdict(), "needs": self.needs._asdict()}
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        directory = os.path.relpath(self.directory)
         notes = (f"{reason}: {listed(names, len(names) if wide else _SHOWN)}" for reason, names in self.notes.items())
         changes = ", ".join(f"{len(paths)} {verb}" for verb, paths in (("written", self.changed), ("removed", self.removed)) if paths)
         return [
-            Line(f"{directory}/{self.folder} has {count(len(self.files), 'file')}: {changes or 'all are up to date'}", prefix="✔ "),
-            *(Line(note, prefix="! ") for note in notes),
+            Line(f"{self.local(self.folder)} has {count(len(self.files), 'file')}: {changes or 'all are up to date'}", prefix="✔ "),
+            *(Line(note, prefix="! ") for note in (*notes, *self.edits)),
+            *(self._rebuild(wide=wide) if self.readme else ()),
             Line(),
+            *self._commit(),
+        ]
+
+    def _rebuild(self, *, wide: bool) -> list[Block]:
+        needs = {_NEEDS[field]: names for field, names in self.needs._asdict().items() if names}
+        return [
+            Line(),
+            Line("Besides Git, a rebuild of Talos needs:"),
+            Line("its machine configurations, and the backups of your data", prefix="- "),
+            *(Line(f"{what}: {listed(names, len(names) if wide else _SHOWN)}", prefix="- ") for what, names in needs.items()),
+            Line(f"The commands that save and rebuild: {self.local(self.readme)}"),
+        ]
+
+    def _commit(self) -> list[Block]:
+        if self.readme.rpartition("/")[0] == self.folder:  # nothing was written for GitOps
+            return [Line(f"Keep this folder in your repository, as {self.folder}. No cluster deploys it.")]
+        return [
             Line("Copy the folder into your repository, review it, commit and push."),
             Line("From the task git-takes-over on, Talos takes its Kustomizations or Applications only from this folder, and not from those of K3s."),
-            Command(f"cp -R {shell_word(f'{directory}/.')} REPOSITORY"),
+            Command(f"cp -R {shell_word(os.path.relpath(self.directory) + '/.')} REPOSITORY"),
             *(Command(f"rm -f REPOSITORY/{shell_word(path)}", label="and: ") for path in self.removed),
         ]

@@ -13,7 +13,7 @@ from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.commands.report.drawing import formats
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.ending import AppAtTheEnd, Ending, Listed
-from portkey_migrate.commands.session import talos_files
+from portkey_migrate.commands.session import git_files, talos_files
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.end_of_k3s import finish_has_begun, is_finished
 from portkey_migrate.core.cluster.context import Context
@@ -36,6 +36,7 @@ from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.moves.finish.recipe import DISKS, refs_of
 from portkey_migrate.moves.finish.single_copies import single_copies
 from portkey_migrate.moves.kinds import last_server
+from portkey_migrate.moves.rebuild.page import read_rebuild
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
 from portkey_migrate.moves.triggers.finish import Finish, Reclaim
@@ -119,7 +120,18 @@ class Finisher:
             for folder in self._folders():
                 shutil.rmtree(folder)
         warnings = (f"Warning: {warning}." for warning in ending.warnings)
-        return Outcome(FINISH_TASK, "done", lines=(_FINISHED, *warnings, f"What was removed and what stays: {report}", *self._write_talos_files()))
+        pages = (f"What was removed and what stays: {report}", *self._write_talos_files(), *self._write_rebuild())
+        return Outcome(FINISH_TASK, "done", lines=(_FINISHED, *warnings, *pages))
+
+    def _write_rebuild(self) -> list[str]:
+        """Addresses move after the last `migrate git`, so its page is written again. That of a rehearsal stays out of the owner's folder."""
+        home = Path(self.plan.home) if self.connections.name == "real" else self.state
+        try:
+            page = git_files.write_rebuild(read_rebuild(self.subjects.phase_context(FINISH_TASK)), home)
+        except MigrateError as error:
+            return [f"Warning: {error.what}. Before you delete {self.state}, run: migrate git"]
+        advice = f"To be able to rebuild Talos, commit {page.local(page.folder)}, and save today what its README.md names."
+        return [*(f"Warning: {note}." for note in page.edits), advice]
 
     def _write_talos_files(self) -> list[str]:
         """Returns the lines for the operator. The migration is finished also if the files cannot be written."""

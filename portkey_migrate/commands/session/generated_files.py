@@ -19,6 +19,9 @@ class Written(NamedTuple):
     removed: list[str]
     outdated: list[str]  # edited files that have a proposal beside them
 
+    def notes(self, folder: str) -> list[str]:
+        return [f"{folder}/{path} has your edits, and stays. Merge {path}{PROPOSAL} into it, with the first line" for path in self.outdated]
+
 
 def write_unless_edited(folder: Path, texts: Mapping[str, str]) -> Written:
     """Writes each text to its path below the folder, and removes the unedited files that are no longer wanted. Raises `OSError`."""

@@ -6,7 +6,9 @@ from pathlib import Path
 
 from portkey_migrate.apps.gitops.folder import FOR_GIT, HEADER, TalosFolder
 from portkey_migrate.commands.report.git import GitPage
+from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.moves.rebuild.page import README, Rebuild
 
 
 def is_ours(file: Path) -> bool:
@@ -33,5 +35,27 @@ def write(folder: TalosFolder, home: Path) -> GitPage:
         for path in removed:
             (top / path).unlink()
     except OSError as error:
-        raise Usage(f"{error.filename or top} cannot be written: {error.strerror}", why="the folder is incomplete", hint="migrate git") from None
+        raise _not_written(error, top) from None
     return GitPage(str(top), folder.location.top, list(texts), changed, removed, folder.notes)
+
+
+def write_rebuild(rebuild: Rebuild, home: Path, page: GitPage | None = None) -> GitPage:
+    """Writes into Talos' folder for Git, or into talos/ if there is none. `page`: what `write` has returned, to which this is added."""
+    top, path = (home / FOR_GIT, f"{rebuild.folder}/rebuild") if rebuild.folder else (home, "talos/rebuild")
+    try:
+        written = write_unless_edited(top / path, rebuild.files)
+    except OSError as error:
+        raise _not_written(error, top) from None
+    page = page or GitPage(str(top), path, (), (), (), {})
+    return page._replace(
+        files=[*page.files, *(f"{path}/{name}" for name in rebuild.files)],
+        changed=[*page.changed, *(f"{path}/{name}" for name in written.changed)],
+        removed=[*page.removed, *(f"{path}/{name}" for name in written.removed)],
+        readme=f"{path}/{README}",
+        needs=rebuild.needs,
+        edits=written.notes(path),
+    )
+
+
+def _not_written(error: OSError, folder: Path) -> Usage:
+    return Usage(f"{error.filename or folder} cannot be written: {error.strerror}", why="the folder is incomplete", hint="migrate git")

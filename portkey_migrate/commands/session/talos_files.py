@@ -11,7 +11,7 @@ from jinja2 import Environment, StrictUndefined
 
 from portkey_migrate.commands.report.talos_files import README, TalosFilesPage
 from portkey_migrate.commands.session.connections import Connections
-from portkey_migrate.commands.session.generated_files import PROPOSAL, write_unless_edited
+from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import Plan
 from portkey_migrate.journal import state_files
@@ -60,8 +60,7 @@ def write_folder(folder: Path, machines: Sequence[Machine], plan: Plan, credenti
             state_files.replace(credentials / TALOSCONFIG, talosconfig.encode())
     except OSError as error:
         raise Usage(f"{error.filename or folder} cannot be written: {error.strerror}", why="the files are incomplete", hint="migrate talos") from None
-    edits = (f"{FOLDER}/{path} has your edits, and stays. Merge {path}{PROPOSAL} into it, with the first line" for path in written.outdated)
-    return TalosFilesPage(str(folder), list(texts), written.changed, written.removed, [*edits, *_gaps(machines, credentials)])
+    return TalosFilesPage(str(folder), list(texts), written.changed, written.removed, [*written.notes(FOLDER), *_gaps(machines, credentials)])
 
 
 def _gaps(machines: Sequence[Machine], credentials: Path) -> Iterator[str]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.gitops.engine import folder_request
 from portkey_migrate.apps.gitops.folder import TalosFolder
 from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.commands.session.connections import Connections
@@ -32,6 +33,7 @@ from portkey_migrate.moves.kinds import entry_checks, lifecycle
 from portkey_migrate.moves.order.proof import prove
 from portkey_migrate.moves.readiness.blockers import blockers, refusal
 from portkey_migrate.moves.readiness.whole_plan import ends_k3s
+from portkey_migrate.moves.rebuild.page import Rebuild, read_rebuild
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.triggers.forward import rules_ahead
 
@@ -91,11 +93,20 @@ class Viewer:
         self._look_at_all_apps()
         return read_assignment(self.subjects.phase_context("K3s"))
 
-    def talos_folder(self) -> TalosFolder:
-        """What Git has to have for Talos."""
+    def talos_folder(self) -> tuple[TalosFolder | None, Rebuild | None]:
+        """What Git has to have for Talos. The objects for GitOps are made from those of K3s, and the rebuild from those of Talos."""
         self._look_at_all_apps()
         context = self.subjects.phase_context("K3s")
-        return engine_of(context).read_folder(context)
+        engine = engine_of(context)
+        if not context.has_target:
+            return engine.read_folder(context), None
+        try:
+            folder = engine.folder(folder_request(context, engine.folder_kinds)) if engine.folder_kinds else None
+        except Unreachable:
+            if "source" in context.sides:
+                raise
+            folder = None
+        return folder, read_rebuild(context, folder)
 
     def blockers(self) -> dict[str, list[tuple[str, str]]]:
         """For each app of the plan: the id and the message of each check that fails by the objects of K3s alone."""

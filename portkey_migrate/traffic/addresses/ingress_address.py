@@ -26,6 +26,8 @@ from portkey_migrate.traffic.addresses import pools, steps
 from portkey_migrate.traffic.addresses.checks import ONE_ADDRESS, Obstacle, has_released, judge_move
 from portkey_migrate.traffic.answers.record import Comparison, Severity
 
+#: The name of the Service that has the address on Talos.
+SECOND_SERVICE = "pm-ingress-address"
 _IS_FREE = ("ingress-address-is-free",)
 
 
@@ -114,7 +116,7 @@ class TakeAddress(_OfIngress, steps.ForAddress):
     required_checks: tuple[str, ...] = _IS_FREE
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", "Service", value_at(_controller(context, "target"), "metadata.namespace") or "", "pm-ingress-address")
+        return Ref("target", "Service", value_at(_controller(context, "target"), "metadata.namespace") or "", SECOND_SERVICE)
 
     def _spec(self, context: Context) -> pools.Manifest:
         return {"type": "LoadBalancer", "loadBalancerIP": moving_address(context)}

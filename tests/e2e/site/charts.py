@@ -1,6 +1,6 @@
 """A Helm repository on the operator's computer, with small charts in place of those that a plan of `migrate init` names.
 
-Traefik and local-path-provisioner are the real programs, with the manifests in `platform/`. Cilium cannot load its programs in the
+Traefik, local-path-provisioner, Flux and Argo CD have the manifests in `platform/`. Cilium cannot load its programs in the
 user namespace of a Talos node, so its chart has kube-proxy and the definitions that the plan needs.
 The charts of cert-manager, metrics-server and VolSync have a Pod that does nothing.
 """
@@ -33,9 +33,8 @@ spec:
 
 def _local_path():
     """Takes the folder from the value `nodePathMap`. Like the chart of the plan, it leaves its namespace to the operator."""
-    _namespace, _, objects = (platforms.MANIFESTS / "local-path.yaml").read_text().partition("\n---\n")
     folder = "{{ first (first .Values.nodePathMap).paths }}"
-    return Template(objects).safe_substitute(storage_namespace=NAMESPACE, storage_folder=folder, volume_type="hostPath")
+    return Template(_without_namespace("local-path")).safe_substitute(storage_namespace=NAMESPACE, storage_folder=folder, volume_type="hostPath")
 
 
 def _traefik():
@@ -57,15 +56,26 @@ def _cert_manager():
     return IDLE_DEPLOYMENT.replace("registry.k8s.io/pause:3.10", "quay.io/jetstack/cert-manager-controller:{{ .Chart.Version }}")
 
 
-def _cilium():
+def cilium_definitions():
     definitions = list(platforms.definitions("cilium"))
     for definition in definitions:
         definition["spec"]["scope"] = "Cluster"
-    return f"{yaml.safe_dump_all(definitions)}---\n{(platforms.MANIFESTS / 'cilium.yaml').read_text()}"
+    return yaml.safe_dump_all(definitions)
+
+
+def _cilium():
+    return f"{cilium_definitions()}---\n{(platforms.MANIFESTS / 'cilium.yaml').read_text()}"
+
+
+def _without_namespace(component):
+    return (platforms.MANIFESTS / f"{component}.yaml").read_text().partition("\n---\n")[2]
 
 
 TEMPLATES = {"cert-manager": _cert_manager, "cilium": _cilium, "local-path-provisioner": _local_path, "traefik": _traefik}
 TEMPLATES |= dict.fromkeys(("metrics-server", "volsync"), lambda: IDLE_DEPLOYMENT)
+TEMPLATES |= {"argo-cd": partial(_without_namespace, "argocd"), "flux2": partial(_without_namespace, "flux")}
+#: The components whose definitions a chart has in its folder `crds`.
+DEFINED = {"argo-cd": ["argocd"], "flux2": ["flux", "helm-controller"]} | {name: [name] for name in ("cert-manager", "traefik", "volsync")}
 
 
 class _Files(SimpleHTTPRequestHandler):
@@ -73,19 +83,43 @@ class _Files(SimpleHTTPRequestHandler):
         pass
 
 
+def use_in_plan(folder):
+    """Replaces the address of each chart in the plan, as the owner of a mirror would. Returns the version of each chart.
+
+    The snapshot controller comes from a Git repository, and no storage here has snapshots, so its task is deleted.
+    """
+    versions = {}
+    for file in (folder / "phases").glob("[0-9]*.yaml"):
+        phase = yaml.safe_load(file.read_text())
+        phase["do"] = [row for row in phase["do"] if "run" not in row or row["task"] != "install-snapshot-controller"]
+        for task in (row for row in phase["do"] if "run" in row):
+            for words in task["run"] if isinstance(task["run"][0], list) else [task["run"]]:
+                if "--repo" in words:
+                    at = words.index("--repo")
+                    versions[words[at - 1]] = words[words.index("--version") + 1]
+                    words[at + 1] = URL
+        file.write_text(yaml.safe_dump(phase, sort_keys=False))
+    return versions
+
+
 def serve(site, folder, versions, **own_templates):
-    """Packages each chart in the version that `versions` has for its name, and serves them at `URL`. Returns the server."""
+    """Packages the charts, and serves them at `URL`. Returns the server."""
+    package(folder, versions, **own_templates)
+    return site.serve(PORT, partial(_Files, directory=folder))
+
+
+def package(folder, versions, **own_templates):
+    """Adds each chart to the repository in the folder, in the version that `versions` has for its name."""
     helm = partial(run, programs.find("helm"), env={"HOME": str(folder)}, cwd=folder)
     for name, version in versions.items():
         files = {
             "Chart.yaml": json.dumps({"apiVersion": "v2", "name": name, "version": version}),
             "templates/all.yaml": (TEMPLATES | own_templates)[name](),
         }
-        if name in ("cert-manager", "traefik", "volsync"):
-            files["crds/all.yaml"] = yaml.safe_dump_all(platforms.definitions(name))
+        if name in DEFINED:
+            files["crds/all.yaml"] = yaml.safe_dump_all(definition for component in DEFINED[name] for definition in platforms.definitions(component))
         for path, text in files.items():
             (folder / name / path).parent.mkdir(parents=True, exist_ok=True)
             (folder / name / path).write_text(text)
         helm("package", name)
     helm("repo", "index", ".", "--url", URL)
-    return site.serve(PORT, partial(_Files, directory=folder))

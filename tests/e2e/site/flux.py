@@ -74,7 +74,12 @@ class Git:
                 pass
 
         self._server = site.serve(PORT, Artifact)
-        self._controllers = [Repeated(partial(self._serve_sources, cluster), 1) for cluster in clusters]
+        self._controllers = []
+        for cluster in clusters:
+            self.serve(cluster)
+
+    def serve(self, cluster):
+        self._controllers.append(Repeated(partial(self._serve_sources, cluster), 1))
 
     def commit(self, files):
         """`files`: the new text by path, or None to delete the file. Returns the revision."""

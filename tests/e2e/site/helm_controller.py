@@ -14,7 +14,6 @@ import yaml
 
 from tests.e2e import programs
 from tests.e2e.operating import merged
-from tests.e2e.site import platforms
 from tests.e2e.site.flux import SOURCES, is_ready, report
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import Repeated
@@ -49,11 +48,10 @@ class HelmController:
         (plugin / "plugin.yaml").write_text(
             json.dumps({"apiVersion": "v1", "type": "postrenderer/v1", "name": "origin", "version": "1.0.0", **runtime})
         )
-        platforms.define(cluster, ["helm-controller"])
         self._loop = Repeated(self._reconcile_all, 2)
 
     def _reconcile_all(self):
-        for listed in self._cluster.get(f"{API}/helmreleases")["items"]:
+        for listed in (self._cluster.get(f"{API}/helmreleases") or {}).get("items", ()):
             path = _path(API, "helmreleases", listed["metadata"])
             if release := self._cluster.get(path):  # it can have been suspended while helm ran for another one
                 try:

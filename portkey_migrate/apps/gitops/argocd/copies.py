@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
-from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, destination_on_talos, names_a_cluster
 from portkey_migrate.apps.gitops.engine import installed_apps
@@ -76,9 +76,17 @@ def objects_of_task(context: Context) -> CopiedObjects:
     require_all_kinds(context)
     assignment, namespace = read_assignment(context), context.names("source").argocd_namespace
     secrets = (key for key in assignment.index.of_kind("Secret") if key.namespace == namespace)
-    credentials = [key for key in secrets if labels_of(assignment.objects[key]).get(_SECRET_TYPE) in ("repository", "repo-creds")]
+    credentials = [key for key in secrets if _is_for_a_repository(assignment.objects[key])]
     keys = (*credentials, *assignment.index.of_kind("AppProject"), *applications_of_apps(assignment, installed_apps(context)))
     return CopiedObjects(tuple(map(str, keys)))
+
+
+def credentials_of_repositories(on_talos: ClusterObjects) -> list[ObjectKey]:
+    return [ObjectKey.of(secret) for secret in on_talos.list("Secret") if _is_for_a_repository(secret)]
+
+
+def _is_for_a_repository(secret: Object) -> bool:
+    return labels_of(secret).get(_SECRET_TYPE) in ("repository", "repo-creds")
 
 
 def _forward(task: Task, found: CopiedObjects | None) -> Recipe:

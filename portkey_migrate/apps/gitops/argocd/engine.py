@@ -14,7 +14,7 @@ from typing import Any
 
 from portkey_migrate.apps.gitops.argocd import copies, root
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, is_automated, progress_of, words_of
-from portkey_migrate.apps.gitops.argocd.folder import KINDS, build
+from portkey_migrate.apps.gitops.argocd.folder import KINDS, build, has_inline_settings
 from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
@@ -226,6 +226,8 @@ class ArgoCd(GitOps):
     folder_is_applied = staticmethod(root.folder_is_applied)
     has_let_go = staticmethod(root.has_let_go)
     loose_ends = staticmethod(root.loose_ends)
+    needed_to_read_git = staticmethod(copies.credentials_of_repositories)
+    has_inline_settings = staticmethod(has_inline_settings)
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return listing(self.side, context.names(self.side).argocd_namespace, "Application", "ApplicationSet")

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import Object, annotations_of
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, annotations_of
 from portkey_migrate.apps.gitops.argocd.applications import (
     IGNORED_PAUSE,
     IN_CLUSTER,
@@ -42,6 +42,8 @@ _PLAIN_FIELDS = {
     "directory": ("recurse", "include", "exclude"),
     "plugin": ("name",),
 }
+#: The values with which the chart of a GitOps engine deploys apps.
+DEPLOYS_APPS = re.compile(r"(.*\.)?(extraObjects|additionalApplications)|argocd-apps\.application(set)?s")
 _GENERATES = "it would start all its Applications"
 _PLACES = ("repoURL", "path", "targetRevision")  # a long one can look like a secret
 _LOGIN = re.compile(r"(?<=://)(?!git@)[^/@]*@")
@@ -85,14 +87,46 @@ def build(request: FolderRequest) -> TalosFolder | None:
         objects.append(_manifest(kind, namespace, name, spec))
         if inline:
             notes["settings that are only in the cluster, until you add them to these files"].append(f"{name} ({', '.join(inline)})")
+    objects += _new_releases(request, {name for kind, name in wanted if kind == "Application"} | _names_of_the_owner(request.on_talos))
     location = _locate(request.names.git_folder, repository["repoURL"], [*of_k3s.values(), *of_talos.values()])
     return TalosFolder(location, _root(namespace, {**repository, "path": location.path}), objects, dict(notes), tuple(releases))
+
+
+def _new_releases(request: FolderRequest, taken: Collection[str]) -> Iterator[Object]:
+    """An Application for each chart that only the plan had. `taken`: the names of other Applications.
+
+    None syncs automatically: Argo CD renders a chart without the cluster, so a sync replaces the passwords and certificates that it has generated.
+    """
+    for key, release in request.releases.items():
+        origin, is_unique = release.installation.origin, sum(other.name == key.name for other in request.releases) == 1
+        if release.can_follow_git and is_unique and key.name not in taken and (origin is None or origin.kind != "Application"):
+            url, chart = release.installation.repository_and_chart
+            source = {
+                "repoURL": url.removeprefix("oci://"),
+                "chart": chart,
+                "targetRevision": release.version,
+                "helm": {"valuesObject": release.values},
+            }
+            spec = {"project": "default", "source": source, "destination": {"server": IN_CLUSTER, "namespace": key.namespace}}
+            yield _manifest("Application", request.names.argocd_namespace, key.name, spec | {"syncPolicy": {"syncOptions": ["ServerSideApply=true"]}})
+
+
+def _names_of_the_owner(on_talos: ClusterObjects) -> set[str]:
+    """The Applications on Talos that do not come from this folder."""
+    applications = {manifest["metadata"]["name"]: manifest for manifest in on_talos.list("Application")}
+    return applications.keys() - {entry["name"] for entry in value_at(applications.get(ROOT), "status.resources") or ()}
+
+
+def has_inline_settings(manifest: Object) -> bool:
+    return any(_inline_fields(manifest.get("spec") or {}, ()))
 
 
 def _obstacle(key: ObjectKey, installation: Installation, assignment: Assignment) -> str:
     """Why Talos must not get an Application of the platform. "": it describes just what the plan has installed."""
     application, options = assignment.objects[key], chart_source(assignment.objects[key]).get("helm") or {}
-    others = (*assignment.keys("left-behind"), *assignment.keys("app"), *assignment.index.of_kind("Application", "ApplicationSet"))
+    are_taken_out = any(value is None and DEPLOYS_APPS.fullmatch(path) for path, value in installation.overrides.items())
+    deployers = set(assignment.index.of_kind("Application", "ApplicationSet"))
+    others = {*assignment.keys("left-behind"), *assignment.keys("app"), *deployers} - (deployers if are_taken_out else set())
     deploying = [source for source in sources_of(application) if source.get("chart") or source.get("path")]
     if len(deploying) > 1 or key in map(assignment.deployers.source_of, others):
         return "it deploys more than the plan installs"

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
-from portkey_migrate.apps.gitops.flux import root
-from portkey_migrate.apps.gitops.flux.folder import FluxFolder
+from portkey_migrate.apps.gitops.flux import platform, root
+from portkey_migrate.apps.gitops.flux.folder import FluxFolder, has_inline_settings
 from portkey_migrate.apps.gitops.flux.objects import (
     KUSTOMIZATION,
     RELEASE,
@@ -52,6 +52,9 @@ class Flux(GitOps):
     progress = staticmethod(progress_of)
     has_let_go = staticmethod(root.has_let_go)
     loose_ends = staticmethod(root.loose_ends)
+    releases_of_the_owner = staticmethod(platform.releases_of_the_owner)
+    needed_to_read_git = staticmethod(platform.needed_to_read_git)
+    has_inline_settings = staticmethod(has_inline_settings)
 
     def reads(self, context: Context) -> Iterable[PlannedCall]:
         return listing(self.side, "", *self.deployer_kinds)
@@ -103,7 +106,7 @@ class Flux(GitOps):
         return FluxFolder(request).build()
 
     def folder_is_applied(self, context: Context) -> CheckResult:
-        return root.folder_is_applied(objects_on_talos(context, [KUSTOMIZATION]))
+        return root.folder_is_applied(objects_on_talos(context, self.deployer_kinds))
 
 
 def _refuse_node_folders(inventory: AppInventory) -> None:

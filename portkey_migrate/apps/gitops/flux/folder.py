@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, deployer_of, needs_of, source_of
-from portkey_migrate.apps.gitops.flux.on_talos import Kustomizations, OnTalos
+from portkey_migrate.apps.gitops.flux.on_talos import Kustomizations, OnTalos, is_our_patch
+from portkey_migrate.apps.gitops.flux.platform import new_releases
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, TalosFolder, locate
+from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import flatten, split_path, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -53,12 +55,17 @@ class FluxFolder:
         written = (_manifest(moving.manifest, moving.key_on_talos, self._plain_spec(moving)) for moving in self.moving.values())
         with_inline = [moving.key_on_talos for moving in self.moving.values() if self._inline_fields(moving)]
         releases = [key for moving in self.moving.values() for key in moving.kept if key in moving.among.overrides]
+        of_the_owner = {key for moving in self.moving.values() for key in moving.kept}
+        of_the_owner.update(stored_release(self._assignment.objects[key]) for key in releases)
+        # Flux would install them with the default account of their namespace, which such an owner has left without rights.
+        platform = () if "serviceAccountName" in root else new_releases(self._request, of_the_owner)
         return TalosFolder(
             location,
             _manifest(of_k3s.manifest, of_k3s.key._replace(name=ROOT), {**root, "path": f"./{location.path}", "prune": False}),
-            [*self._repository, *written],
+            [*self._repository, *written, *platform],
             self._notes(),
             (*filter(None, [self._source]), *needs_of([of_k3s.key, *self.moving, *releases], self._assignment), *with_inline),
+            of_the_owner,
         )
 
     def spec_of(self, moving: OnTalos) -> dict[str, Any]:
@@ -72,7 +79,9 @@ class FluxFolder:
         own = {"suspend": None, "dependsOn": dependencies, "prune": bool(spec.get("prune")) and moving.runs_apps}
         # Without this field in Git, the patches of an app's commit would go on leaving the platform out.
         patches: dict[str, Any] = {"patches": []} if moving.runs_apps and moving.among.carried.intersection(moving.kept) else {}
-        return patches | {field: value for field, value in {**spec, **moving.differences(), **own}.items() if value not in (None, [])}
+        return patches | {
+            field: value for field, value in {**spec, **moving.differences(self._request.profiles), **own}.items() if value not in (None, [])
+        }
 
     def changed_inline_fields(self, moving: OnTalos) -> list[str]:
         """Those that would change what Talos has applied. No file shows them, so nobody has reviewed that change."""
@@ -85,13 +94,7 @@ class FluxFolder:
     def _inline_fields(self, moving: OnTalos) -> list[str]:
         """The fields that stay out of the file. Flux leaves them as `migrate` has set them (facts/flux#drift)."""
         names = {moving.key.name, *moving.among.apps_of(moving.key), *(key.namespace for key in moving.kept)}
-        plain_paths = ("postBuild.substituteFrom", *(() if moving.own_patches else ("patches",)))
-        return [
-            path
-            for path, value in flatten(self.spec_of(moving)).items()
-            if split_path(path)[0] not in _PLAIN_FIELDS and path not in plain_paths and value != {}
-            if not (isinstance(value, str) and (value in names or _SIZE.fullmatch(value)))
-        ]
+        return _inline_fields(self.spec_of(moving), names, has_own_patches=bool(moving.own_patches))
 
     def _plain_spec(self, moving: OnTalos) -> dict[str, Any]:
         inline = self._inline_fields(moving)
@@ -149,6 +152,24 @@ class FluxFolder:
                 if other.kind in (RELEASE, "ReplicationDestination") or other in self._assignment.index.workloads:
                     notes[f"{other.kind.partition('.')[0]} that Git deploys only on K3s"].append(other.name)
         return dict(sorted(notes.items()))
+
+
+def has_inline_settings(manifest: Object) -> bool:
+    key = ObjectKey.of(manifest)
+    names = {key.name, *(applied.namespace for applied in applied_by(manifest))}
+    inline = _inline_fields(manifest["spec"], names, has_own_patches=not all(map(is_our_patch, value_at(manifest, "spec.patches") or ())))
+    return key.kind == KUSTOMIZATION and any(path != "suspend" for path in inline)
+
+
+def _inline_fields(spec: Object, names: Collection[str], *, has_own_patches: bool) -> list[str]:
+    """The fields of a Kustomization that can hold a secret. `names`: values that are known to be none."""
+    plain_paths = ("postBuild.substituteFrom", *(() if has_own_patches else ("patches",)))
+    return [
+        path
+        for path, value in flatten(spec).items()
+        if split_path(path)[0] not in _PLAIN_FIELDS and path not in plain_paths and value != {}
+        if not (isinstance(value, str) and (value in names or _SIZE.fullmatch(value)))
+    ]
 
 
 def _manifest(original: Object, key: ObjectKey, spec: Mapping[str, Any]) -> Object:

@@ -15,6 +15,7 @@ from portkey_migrate.apps.gitops.engine import installed_apps
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, applied_by, is_source, needs_of
 from portkey_migrate.apps.objects.object_rules import is_unknown
 from portkey_migrate.apps.platform.carried import carried_settings, release_overrides
+from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
@@ -29,6 +30,10 @@ DELETION = "{$patch: delete, apiVersion: v1, kind: Any, metadata: {name: any}}"
 _WITHOUT_DEPENDENCIES = {"target": {"kind": RELEASE}, "patch": '[{"op": "add", "path": "/spec/dependsOn", "value": []}]'}
 #: Talos' folder lists each Kustomization itself. A ReplicationDestination would restore an old backup.
 _NEVER = (KUSTOMIZATION, "ReplicationDestination")
+
+
+def is_our_patch(patch: Object) -> bool:
+    return patch == _WITHOUT_DEPENDENCIES or "kind: Any," in patch["patch"]
 
 
 class Kustomizations:
@@ -135,10 +140,10 @@ class OnTalos:
         """The owner's patches in the Kustomization of either cluster, without those for kinds that Talos has not applied."""
         absent = {group_and_kind(kind)[1] for kind in {key.kind for key in self.contents} - {key.kind for key in self.applied}}
         patches = (patch for patch in value_at(manifest, "spec.patches") or () if value_at(patch, "target.kind") not in absent)
-        return [patch for patch in patches if patch != _WITHOUT_DEPENDENCIES and "kind: Any," not in patch["patch"]]
+        return [patch for patch in patches if not is_our_patch(patch)]
 
-    def differences(self) -> dict[str, Any]:
-        """The fields of `spec` that differ from K3s. None: Talos does not have the field.
+    def differences(self, profiles: Mapping[str, str] | None = None) -> dict[str, Any]:
+        """The fields of `spec` that differ from K3s. None: Talos does not have the field. `profiles`: of Pod Security, by namespace.
 
         A dependency is a part of the platform, which Talos has by now, or another app, which can still be on K3s.
         """
@@ -147,7 +152,13 @@ class OnTalos:
         deletions = ({"target": target, "patch": DELETION} for target in self._targets_to_delete())
         wanted = {
             "dependsOn": [],
-            "patches": [*self.own_patches, *deletions, *self._overrides(), *([_WITHOUT_DEPENDENCIES] if depends else [])],
+            "patches": [
+                *self.own_patches,
+                *deletions,
+                *self._overrides(),
+                *self._labels(profiles or {}),
+                *([_WITHOUT_DEPENDENCIES] if depends else []),
+            ],
             "healthChecks": [check for check in spec.get("healthChecks") or () if self._deploys(check)],
         }
         return {field: value or None for field, value in wanted.items() if value != (spec.get(field) or [])}
@@ -159,6 +170,12 @@ class OnTalos:
             namespace = {"namespace": key.namespace} if sum(other.name == key.name for other in releases) > 1 else {}
             patch = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": "any"}, "spec": {"values": self.among.overrides[key]}}
             yield {"target": {"kind": RELEASE, "name": key.name, **namespace}, "patch": yaml_writer.value(patch)}
+
+    def _labels(self, profiles: Mapping[str, str]) -> Iterator[Object]:
+        """The patches that keep the owner's namespaces privileged. Flux removes a label of `kubectl` that Git lacks (facts/flux#drift)."""
+        for name in (key.name for key in self.kept if key.kind == "Namespace" and profiles.get(key.name) == "privileged"):
+            patch = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": "any", "labels": {ENFORCE: profiles[name]}}}
+            yield {"target": {"kind": "Namespace", "name": name}, "patch": yaml_writer.value(patch)}
 
     def _deploys(self, reference: Mapping[str, str]) -> bool:
         assignment = self.among.assignment

@@ -137,7 +137,7 @@ def folder_is_applied(on_talos: ClusterObjects) -> CheckResult:
         return result
     if ObjectKey.of(root) not in applied_by(root):
         return block(f"the folder in Git lacks Kustomization {ROOT}", "run `migrate git`, then commit and push what it writes", cluster="target")
-    return _are_ready([manifest for key in applied_by(root) if key.kind == KUSTOMIZATION and (manifest := on_talos.get(key))])
+    return _are_ready([manifest for key in applied_by(root) if key.kind in (KUSTOMIZATION, RELEASE) and (manifest := on_talos.get(key))])
 
 
 def _are_ready(deployed: Sequence[Object]) -> CheckResult:
@@ -150,7 +150,7 @@ def _are_ready(deployed: Sequence[Object]) -> CheckResult:
         return result
     if suspended := [manifest["metadata"]["name"] for manifest in deployed if value_at(manifest, SUSPEND)]:
         return warn(f"these Kustomizations are still suspended on Talos: {listed(suspended)}", cluster="target")
-    return ok(f"{len(deployed)} Kustomizations come from Git and are ready", cluster="target")
+    return ok(f"{len(deployed)} Kustomizations and HelmReleases come from Git and are ready", cluster="target")
 
 
 def has_let_go(context: Context) -> CheckResult:

@@ -15,11 +15,14 @@ def command(shared: run_command.SharedOptions) -> None:
     """Writes Talos' folder for Flux or Argo CD, for you to commit.
 
     The files go into git/ beside phases/, with the paths that they get in your repository. They point to your own folders, and hold no secret.
-    The command reads both clusters, changes neither, and pushes nothing.
+    A page among them rebuilds the cluster, also without GitOps. The command reads both clusters, changes neither, and pushes nothing.
     """
     from portkey_migrate.commands.session import git_files
 
     with shared.view(needs_journal=False) as viewer:
-        folder = viewer.talos_folder()
+        folder, rebuild = viewer.talos_folder()
     run_command.warn_unverified(shared.state_folder)
-    printing.result(git_files.write(folder, shared.plan_folder), shared.output)
+    page = git_files.write(folder, shared.plan_folder) if folder is not None else None
+    page = git_files.write_rebuild(rebuild, shared.plan_folder, page) if rebuild is not None else page
+    assert page is not None  # noqa: S101 (`talos_folder` refuses if it has neither)
+    printing.result(page, shared.output)

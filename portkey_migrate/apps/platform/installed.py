@@ -1,0 +1,111 @@
+"""What the commands of the plan have installed on Talos, and how much of that may be written into Git."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import reduce
+from pathlib import Path, PurePosixPath
+from typing import Any, NamedTuple
+
+import yaml
+
+from portkey_migrate.apps.assignment.objects import Object, labels_of
+from portkey_migrate.apps.workloads.pod_security import ENFORCE
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.model import Task, flatten, unflatten
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.tasks import Words
+from portkey_migrate.core.plan.secrets import has_secret, is_secret_key
+from portkey_migrate.systems import helm
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.helm_values import ChartValues, read_values
+
+IN_THE_PLAN = "{plan}/"
+
+
+class InstalledRelease(NamedTuple):
+    """A Helm release of Talos, with the last command that the plan has for it."""
+
+    installation: helm.Installation
+    version: str  # of the chart that runs; "": Talos does not show the release
+    values: Mapping[str, Any] | None  # None: they stay out of Git, because the plan does not state all of them, or they look secret
+
+    @property
+    def stops_pods(self) -> bool:
+        """Whether the plan has installed it for an app, whose move has started its Pods without Helm."""
+        return any("replica" in word.lower() and word.endswith("=0") for option in self.installation.options for word in option)
+
+    @property
+    def can_follow_git(self) -> bool:
+        """Whether its repository, chart, version and values describe all that runs."""
+        return bool(self.version) and self.values is not None and self.installation.is_plain and not self.stops_pods
+
+
+def commands_for_talos(tasks: Iterable[Task]) -> Iterator[tuple[Task, Words]]:
+    return ((task, words) for task in tasks for words in task.commands.run if any("{target}" in word for word in words))
+
+
+def installed_releases(tasks: Iterable[Task], context: Context) -> dict[ObjectKey, InstalledRelease]:
+    """The releases that these tasks have installed, as Talos runs them now."""
+    last = {found.key: found for found in helm.installations(words for _, words in commands_for_talos(tasks))}
+    return {key: release_of(found, _running(key, context), context.plan.home) for key, found in last.items()}
+
+
+def release_of(installation: helm.Installation, running: ChartValues | None, home: str) -> InstalledRelease:
+    """Any value that the plan does not state can be a secret: it comes from K3s, or the owner has set it since."""
+    if running is None:
+        return InstalledRelease(installation, "", None)
+    layers = (layer for file in installation.value_files for layer in documents_in(file, home))
+    stated = flatten(reduce(helm.merged, (*layers, unflatten(installation.overrides)), dict[str, Any]()))
+    is_stated = all(value == {} or (path, value) in stated.items() for path, value in flatten(running.values).items())
+    return InstalledRelease(installation, running.version, running.values if is_stated and not looks_secret(running.values) else None)
+
+
+def _running(release: ObjectKey, context: Context) -> ChartValues | None:
+    try:
+        return read_values(kube_of(context, "target"), release)
+    except Blocked:
+        return None
+    except Unreachable as error:
+        if not error.data.get("status"):
+            raise
+        return None
+
+
+def looks_secret(value: Any) -> bool:
+    """Whether nested values or manifests have a Secret, a key such as `password`, a variable of such a name, or a text like a token."""
+    if isinstance(value, Mapping):
+        pairs = (*value.items(), (value.get("name"), value.get("value")))
+        is_named = any(is_secret_key(str(key)) and text and not isinstance(text, (bool, Mapping)) for key, text in pairs)
+        return is_named or value.get("kind") == "Secret" or looks_secret(list(value.values()))
+    return any(map(looks_secret, value)) if isinstance(value, list) else isinstance(value, str) and has_secret(value)
+
+
+# ---- the files that commands name ----
+
+
+def is_kubectl_apply(words: Words) -> bool:
+    return PurePosixPath(words[0]).name == "kubectl" and "apply" in words
+
+
+def documents_in(word: str, home: str) -> list[Object]:
+    """The content of the YAML file beside the plan that a word of a command names. Any other word has none."""
+    _, is_in_the_plan, path = word.partition(IN_THE_PLAN)
+    try:
+        documents = yaml.safe_load_all(Path(home, path).read_bytes()) if is_in_the_plan else ()
+        return [document for document in documents if isinstance(document, Mapping)]
+    except (OSError, yaml.YAMLError):
+        return []
+
+
+def planned_profiles(tasks: Sequence[Task], home: str) -> dict[str, str]:
+    """The profile of Pod Security that these tasks give to each namespace."""
+    commands = (words for _, words in commands_for_talos(tasks) if is_kubectl_apply(words))
+    documents = (document for words in commands for word in words for document in documents_in(word, home))
+    return profiles_of(document for document in documents if document.get("kind") == "Namespace")
+
+
+def profiles_of(namespaces: Iterable[Object | None]) -> dict[str, str]:
+    """The profile of Pod Security of each of these namespaces that has one."""
+    return {namespace["metadata"]["name"]: labels_of(namespace)[ENFORCE] for namespace in namespaces if namespace and ENFORCE in labels_of(namespace)}

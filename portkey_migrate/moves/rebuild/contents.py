@@ -1,0 +1,111 @@
+"""Sorts the objects of Talos by where a rebuild gets them from: Git, a file that `migrate` writes, a copy that the owner saves, or elsewhere."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import Any
+
+from portkey_migrate.apps.assignment.deployers import Deployers
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, labels_of
+from portkey_migrate.apps.gitops.engine import GitOps
+from portkey_migrate.apps.gitops.folder import ROOT
+from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.network.routes import ROUTE_KINDS
+from portkey_migrate.apps.objects.copying import DEFINITION
+from portkey_migrate.apps.objects.object_rules import rule_of
+from portkey_migrate.apps.workloads.pod_security import ENFORCE
+from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.traffic.addresses.ingress_address import SECOND_SERVICE
+from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS
+
+ADDRESS_KINDS = (
+    "CiliumL2AnnouncementPolicy.cilium.io",
+    *(kind for found in LOAD_BALANCERS for kind in (found.pool_kind, *found.advertisement_kinds)),
+)
+#: The workloads that Talos itself runs.
+_OF_TALOS = ("Deployment/kube-system/coredns", "DaemonSet/kube-system/kube-flannel", "DaemonSet/kube-system/kube-proxy")
+#: The beginnings of names that belong to this migration or to this cluster.
+_NOT_REBUILT = ("pm-", JOURNAL_SECRET, "bootstrap-token-")
+#: A new cluster would refuse the addresses in a copy of these.
+_WITH_ADDRESSES = ("Service", "Endpoints", "EndpointSlice")
+#: The labels that Kubernetes, `migrate` and the GitOps engines keep for themselves.
+_OWN_LABELS = ("kubernetes.io/", "portkey-migrate.io/", "kustomize.toolkit.fluxcd.io/", "argocd.argoproj.io/", "app.kubernetes.io/instance")
+#: The fields of a Service that its cluster has chosen.
+_CHOSEN = ("clusterIP", "clusterIPs", "healthCheckNodePort", "nodePort")
+
+
+class Contents:
+    """The objects of Talos. `ahead`: those that Git will deploy once its folder is live."""
+
+    def __init__(self, cluster: ClusterObjects, engine: GitOps, ahead: Collection[ObjectKey] = ()) -> None:
+        self.cluster, self._engine = cluster, engine
+        self._copied = {key for key, manifest in cluster.items() if MADE_BY in annotations_of(manifest)}
+        self._index = ObjectIndex(ClusterObjects(map(_unmarked, cluster.values()), cluster.kinds, cluster.unread))
+        self._deployers = Deployers(self._index)
+        self._from_git = {*ahead, *engine.releases_of_the_owner(cluster), *filter(self._deployers.source_of, cluster)}
+        self._lasting = [key for key in self._index.keys if not key.name.startswith(_NOT_REBUILT) and not key.namespace.startswith(_NOT_REBUILT)]
+
+    def comes_from_git(self, key: ObjectKey | None) -> bool:
+        """Whether Git has an object, or the owner's own description of a Helm release."""
+        return key in self._from_git
+
+    def namespaces(self, profiles: Mapping[str, str]) -> Iterator[Object]:
+        """Each with the labels for Pod Security, policies and Gateways. `profiles`: what the plan has set, which Flux can have removed."""
+        for key in (key for key in self._lasting if key.kind == "Namespace"):
+            manifest, planned = self.cluster[key], {ENFORCE: profiles[key.name]} if key.name in profiles else {}
+            labels = planned | {label: value for label, value in labels_of(manifest).items() if not label.startswith(_OWN_LABELS)}
+            notes = {name: value for name, value in annotations_of(manifest).items() if name.startswith(("volsync.backube/", "meta.helm.sh/"))}
+            metadata = {"name": key.name, "labels": labels, "annotations": notes}
+            yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {field: value for field, value in metadata.items() if value}}
+
+    def addresses(self) -> Iterator[Object]:
+        """The pools and their announcements, and the Service that holds the address of K3s' ingress."""
+        keys = (*self._index.of_kind(*ADDRESS_KINDS), *(key for key in self._index.of_kind("Service") if key.name == SECOND_SERVICE))
+        for key in filter(self._is_only_here, keys):
+            manifest = self.cluster[key]
+            metadata = {field: manifest["metadata"][field] for field in ("name", "namespace", "labels") if field in manifest["metadata"]}
+            yield {"apiVersion": manifest["apiVersion"], "kind": manifest["kind"], "metadata": metadata, "spec": _unchosen(manifest.get("spec", {}))}
+
+    def addresses_of_services(self) -> dict[ObjectKey, str]:
+        return {key: ", ".join(found) for key in self._index.of_kind("Service") if (found := published_addresses(self.cluster[key]))}
+
+    def to_save(self) -> list[ObjectKey]:
+        """The Secrets and settings that only Talos has, and those without which GitOps cannot begin. Each can hold a secret."""
+        only_here = (key for key in self._lasting if self._is_only_here(key) and self._is_saved(key))
+        incomplete = (key for key in self._copied if key.kind in self._engine.folder_kinds and self._engine.has_inline_settings(self.cluster[key]))
+        return sorted(
+            key for key in {*only_here, *incomplete, *self._engine.needed_to_read_git(self.cluster)} if key in self.cluster and key.name != ROOT
+        )
+
+    def from_elsewhere(self) -> list[ObjectKey]:
+        """The workloads and routes that no GitOps engine deploys. Those of a Helm release are given as that release."""
+        keys = (key for key in self._lasting if (key in self._index.workloads and key.kind != "Pod") or key.kind in ROUTE_KINDS)
+        own = (key for key in keys if key not in self._from_git and not self._has_owner(key) and str(key) not in _OF_TALOS)
+        found = {self._deployers.release_of(key) or key for key in own}
+        return sorted(key for key in found - self._from_git if key.kind not in self._engine.folder_kinds)
+
+    def _is_only_here(self, key: ObjectKey) -> bool:
+        return key not in self._from_git and not self._has_owner(key) and not self._deployers.release_of(key)
+
+    def _has_owner(self, key: ObjectKey) -> bool:
+        return bool(self.cluster[key]["metadata"].get("ownerReferences"))
+
+    def _is_saved(self, key: ObjectKey) -> bool:
+        """Of most kinds only the copies from K3s count, because controllers make many more objects that nothing marks as theirs."""
+        if key.kind == "Secret":
+            return "kubernetes.io/service-account.name" not in annotations_of(self.cluster[key])
+        if key.kind in self._engine.folder_kinds:
+            return True
+        is_setting = rule_of(key.kind).is_copied and key not in self._index.workloads and key.kind not in (*_WITH_ADDRESSES, *ROUTE_KINDS)
+        return key in self._copied and (is_setting or key.kind == DEFINITION)
+
+
+def _unmarked(manifest: Object) -> Object:
+    """The index passes over what `migrate` has created, which on Talos includes the apps."""
+    annotations = {name: value for name, value in annotations_of(manifest).items() if name != MADE_BY}
+    return {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
+
+
+def _unchosen(spec: Object) -> dict[str, Any]:
+    return {field: [*map(_unchosen, value)] if field == "ports" else value for field, value in spec.items() if field not in _CHOSEN}

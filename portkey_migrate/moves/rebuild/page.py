@@ -1,0 +1,105 @@
+"""The folder `rebuild`: a page of plain commands, and the files that these name. `migrate git` and `migrate finish` write it.
+
+No root deploys these files. It would create a namespace or a moved address again that a rollback has removed.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from jinja2 import Environment, StrictUndefined
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, read_cluster, short_kind
+from portkey_migrate.apps.gitops.engine import GitOps, done_tasks
+from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder, path_of
+from portkey_migrate.apps.gitops.takeover import engine_of
+from portkey_migrate.apps.platform.installed import InstalledRelease, installed_releases, planned_profiles
+from portkey_migrate.apps.platform.seed import CUSTOM_DNS
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import Plan, Ref, Task
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.moves.rebuild.contents import Contents
+from portkey_migrate.moves.rebuild.platform import Platform, for_the_shell, text_of, values_file
+
+README = "README.md"
+_TEMPLATE = Path(__file__).with_name("readme.md.jinja")
+
+
+class Needs(NamedTuple):
+    """What a rebuild needs from elsewhere than Git, besides the data of the apps."""
+
+    objects: Sequence[str] = ()  # Secrets and settings, which the page saves
+    values: Sequence[str] = ()  # Helm releases, whose values the page saves
+    installations: Sequence[str] = ()  # what the owner has to install
+    tasks: Sequence[str] = ()  # of the plan, whose commands the page lacks
+    unread: Sequence[str] = ()  # kinds that Talos has not listed, so that these lists can be incomplete
+
+
+class Rebuild(NamedTuple):
+    folder: str  # the one in the repository that Talos' root deploys; "": it has no root
+    files: Mapping[str, str]
+    needs: Needs
+
+
+def read_rebuild(context: Context, folder: TalosFolder | None = None) -> Rebuild:
+    """`folder`: what Git is about to get. Without it, only what GitOps has deployed by now counts as in Git."""
+    cluster, tasks = read_cluster(context, "target"), done_tasks(context)
+    if "Namespace" in cluster.unread:  # the role of `migrate` may get each one
+        found = (context.get(Ref("target", "Namespace", "", name)).object for name in {key.namespace for key in cluster} - {""})
+        unread = {kind: why for kind, why in cluster.unread.items() if kind != "Namespace"}
+        cluster = ClusterObjects((*cluster.values(), *filter(None, found)), cluster.kinds, unread)
+    return rebuild_of(cluster, engine_of(context), folder, context.plan, tasks, installed_releases(tasks, context))
+
+
+def rebuild_of(
+    cluster: ClusterObjects,
+    engine: GitOps,
+    folder: TalosFolder | None,
+    plan: Plan,
+    tasks: Sequence[Task],
+    releases: Mapping[ObjectKey, InstalledRelease],
+) -> Rebuild:
+    """`tasks`: those that are done, which have installed the `releases`."""
+    contents, root = Contents(cluster, engine, folder.deploys if folder else ()), folder.root if folder else _root_in(cluster, engine)
+    deployer = root or next((cluster[key] for key in sorted(cluster) if key.kind in engine.folder_kinds), None)
+    platform = Platform(tasks, releases, contents, plan.home, deployer["metadata"]["namespace"] if deployer else "")
+    saved, elsewhere = contents.to_save(), [key for key in contents.from_elsewhere() if not platform.installs(key)]
+    values = [f"{key.namespace}/{key.name}" for key in platform.values_to_save]
+    needs = Needs([*map(_named, saved)], values, [*map(_named, elsewhere)], [*platform.other_tasks], sorted(cluster.unread))
+    environment = Environment(undefined=StrictUndefined, trim_blocks=True, keep_trailing_newline=True)  # noqa: S701 (the page is Markdown)
+    environment.filters |= {"quoted": shlex.quote, "values_file": values_file, "for_kubectl": _for_kubectl}
+    readme = environment.from_string(_TEMPLATE.read_text(encoding="utf-8")).render(
+        plan=plan,
+        engine=engine.name,
+        root=root,
+        needs=needs,
+        platform=platform,
+        commands=" &&\n".join(map(for_the_shell, platform.commands)),
+        saved={key: _stage_of(key, engine) for key in saved},
+        has_custom_dns=CUSTOM_DNS in saved,
+        addresses=contents.addresses_of_services(),
+    )
+    namespaces = text_of(contents.namespaces(planned_profiles(tasks, plan.home)))
+    return Rebuild(path_of(root) if root else "", {README: readme, "namespaces.yaml": namespaces, **platform.files}, needs)
+
+
+def _root_in(cluster: ClusterObjects, engine: GitOps) -> Object | None:
+    return next((manifest for key, manifest in cluster.items() if key.name == ROOT and key.kind in engine.folder_kinds), None)
+
+
+def _stage_of(key: ObjectKey, engine: GitOps) -> str:
+    """When a new cluster knows the kind of an object: at once, with its GitOps engine, or with the rest of its platform."""
+    return "first" if is_kubernetes_group(group_and_kind(key.kind)[0]) else "gitops" if key.kind in engine.folder_kinds else "last"
+
+
+def _named(key: ObjectKey) -> str:
+    return f"{short_kind(key)} {key.namespace}/{key.name}".replace(" /", " ")
+
+
+def _for_kubectl(key: ObjectKey) -> str:
+    group, kind = group_and_kind(key.kind)
+    return shlex.join(filter(None, (f"{kind.lower()}.{group}".rstrip("."), key.name, key.namespace)))

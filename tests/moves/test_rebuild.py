@@ -1,0 +1,160 @@
+"""The page that rebuilds Talos. tests/e2e/test_rebuild.py follows it on real clusters."""
+
+import re
+import shlex
+import subprocess
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.apps.platform.installed import release_of
+from portkey_migrate.apps.platform.platforms import GITOPS_ENGINES
+from portkey_migrate.apps.workloads.pod_security import ENFORCE
+from portkey_migrate.commands.session.git_files import write_rebuild
+from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.model import Task
+from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.moves.rebuild.page import rebuild_of
+from portkey_migrate.systems import helm
+from portkey_migrate.systems.kube.helm_values import ChartValues
+from tests.support.flux_homes import kustomization
+from tests.support.manifests import manifest, of_kustomization, of_release, plan, workload
+
+pytestmark = pytest.mark.world("subprocess")
+CANARY = "canary-7d1"
+COPIED = {"annotations": {MADE_BY: "pm-0a1b-1"}}
+INSTALL = "helm install edge traefik --repo https://charts.example --version 1.0.0 -n edge --kube-context {target}"
+APPLY = "kubectl --context {target} apply --filename={plan}/own.yaml"
+
+
+@pytest.fixture
+def rebuild(tmp_path):
+    def make(*commands, objects=(), values=None, engine="none", unread=None):
+        """`values`: those that each release has on Talos."""
+        run = tuple(tuple(shlex.split(command)) for command in commands)
+        releases = {found.key: release_of(found, ChartValues(values or {}, "", "1.2.0"), str(tmp_path)) for found in helm.installations(run)}
+        cluster, tasks = ClusterObjects.from_manifests(objects, unread), [Task("platform", "run", commands=Commands(run))]
+        return rebuild_of(cluster, GITOPS_ENGINES[engine]("target"), None, replace(plan({}), home=str(tmp_path)), tasks, releases)
+
+    return make
+
+
+def run_block(found, heading, folder, programs='helm() { printf "%s\\n" "$*"; }; kubectl() { helm "$@"; }'):
+    """The arguments of each call that a shell makes of the block below a heading."""
+    block = re.search(rf"(?s)# {heading}.*?```sh\n(.*?)```", found.files["README.md"])[1]
+    script = f"{programs}; CONTEXT=new SAVED=saved PLAN=plan REPOSITORY=repo\n{block}"
+    return subprocess.run(["sh", "-c", script], cwd=folder, capture_output=True, text=True, check=False).stdout.splitlines()
+
+
+def test_chart_is_installed_in_the_version_that_runs_with_the_values_of_the_plan(rebuild, tmp_path):
+    (tmp_path / "values.yaml").write_bytes("\ufeffports:\r\n  web: 80\r\n".encode())
+    values = {"ports": {"web": 80}, "replicas": 2}
+    found = rebuild(f"{INSTALL} -f {{plan}}/values.yaml --set-json replicas=2", values=values)
+    options = "--version 1.2.0 --repo https://charts.example -n edge --kube-context new --values values/edge.edge.yaml"
+    assert run_block(found, "The platform", tmp_path) == [f"upgrade --install edge traefik {options}"]
+    assert (yaml.safe_load(found.files["values/edge.edge.yaml"]), found.needs.values) == (values, [])
+
+
+@pytest.mark.parametrize(
+    ("option", "values"),
+    [
+        ("--values k3s:release/edge/edge", {"greeting": CANARY}),
+        ("--set-json replicas=2", {"replicas": 2, "set-by-hand-since": CANARY}),
+        ("--values {repo}/values.yaml", {"greeting": CANARY}),
+        ("--values {plan}/values.yaml", {"admin": {"password": CANARY}}),
+        ("--values {plan}/values.yaml", {"env": [{"name": "DNS_TOKEN", "value": CANARY}]}),
+    ],
+)
+def test_values_that_can_be_secret_are_saved_by_the_owner(rebuild, tmp_path, option, values):
+    (tmp_path / "values.yaml").write_text(yaml.safe_dump(values))
+    found = rebuild(f"{INSTALL} {option}", values=values)
+    assert (CANARY in str(found), found.needs.values) == (False, ["edge/edge"])
+    assert run_block(found, "The platform", tmp_path)[0].endswith("--values saved/values/edge.edge.yaml")
+
+
+def test_saving_from_a_cluster_that_fails_keeps_the_private_file(rebuild, tmp_path):
+    found, file = rebuild(INSTALL, values={"greeting": CANARY}), tmp_path / "saved/values/edge.edge.yaml"
+    run_block(found, "Today", tmp_path, "helm() { echo saved; }")
+    run_block(found, "Today", tmp_path, "helm() { false; }")
+    assert (file.read_text(), file.stat().st_mode & 0o777) == ("saved\n", 0o600)
+
+
+@pytest.mark.parametrize("command", [f"{INSTALL} --password {CANARY}", f"./install.sh {{target}} {CANARY}"])
+def test_command_that_cannot_be_shown_is_named_by_its_task(rebuild, command):
+    found = rebuild(command)
+    assert (CANARY in str(found), found.needs.tasks) == (False, ["platform"])
+
+
+def test_words_of_the_plan_stay_words_in_the_shell(rebuild, tmp_path):
+    assert "a; $(false) 'b'" in run_block(rebuild(f"""{INSTALL} --description "a; $(false) 'b'" """), "The platform", tmp_path)[0]
+
+
+@pytest.mark.parametrize(("kind", "file"), [("StorageClass", "manifests/platform/own.yaml"), ("Secret", "plan/own.yaml")])
+def test_applied_file_is_copied_unless_it_has_a_secret(rebuild, tmp_path, kind, file):
+    (tmp_path / "own.yaml").write_text(yaml.safe_dump(manifest(f"{kind}//own", data={"a": CANARY})))
+    found = rebuild(APPLY)
+    assert run_block(found, "The platform", tmp_path) == [f"--context new apply --filename={file}"]
+    assert (CANARY in str(found)) == (file in found.files) == (kind != "Secret")
+
+
+def test_moved_address_is_written_with_the_pools(rebuild, tmp_path):
+    pool = manifest("CiliumLoadBalancerIPPool//talos", {"blocks": [{"cidr": "192.0.2.0/28"}]})
+    (tmp_path / "own.yaml").write_text(yaml.safe_dump(pool))
+    asked = {"loadBalancerIP": "192.0.2.80", "ports": [{"port": 80}]}
+    service = manifest("Service/edge/pm-ingress-address", asked | {"clusterIP": "10.45.0.9", "ports": [{"port": 80, "nodePort": 30001}]}, **COPIED)
+    found = rebuild(APPLY, INSTALL, objects=[pool, service])
+    assert [written["spec"] for written in yaml.safe_load_all(found.files["addresses.yaml"])] == [pool["spec"], asked]
+    assert [call.split()[-1] for call in run_block(found, "The platform", tmp_path)] == ["addresses.yaml", "values/edge.edge.yaml"]
+
+
+def test_namespace_keeps_its_profile_and_loses_its_fence(rebuild):
+    namespaces = [manifest(f"Namespace//{name}", labels={ENFORCE: "privileged", "portkey-migrate.io/fence-a": "open"}) for name in ("a", "pm-try-a")]
+    assert yaml.safe_load(rebuild(objects=namespaces).files["namespaces.yaml"])["metadata"] == {"name": "a", "labels": {ENFORCE: "privileged"}}
+
+
+def talos_with_flux(**of_apps):
+    of_git = of_kustomization("apps")
+    return [
+        kustomization("talos-root", "./clusters/talos"),
+        manifest("GitRepository/flux-system/home", {"secretRef": {"name": "deploy-key"}}, **of_kustomization("talos-root")),
+        manifest("Kustomization/flux-system/apps", kustomization("apps", "./apps", **of_apps)["spec"], **of_kustomization("talos-root"), **COPIED),
+        manifest("Secret/flux-system/deploy-key", **of_git),
+        manifest("Secret/notes/in-git", **of_git, **COPIED),
+        manifest("HelmRelease/edge/edge", **of_git),
+        workload("Deployment/notes/notes", **of_git, **COPIED),
+    ]
+
+
+def test_what_git_lacks_is_named(rebuild):
+    by_hand = [manifest("Secret/notes/by-hand"), manifest("ClusterIssuer.cert-manager.io//acme", **COPIED), workload("Deployment/a/b", **COPIED)]
+    of_others = [manifest("Secret/a/derived", owner=by_hand[1]), manifest("Secret/kube-system/portkey-migrate-journal"), manifest("ConfigMap/a/lock")]
+    workloads = [workload("Deployment/kube-system/coredns"), workload("Deployment/c/web", **of_release("c", "d"))]
+    needs = rebuild(objects=[*talos_with_flux(), *by_hand, *of_others, *workloads], engine="flux").needs
+    assert needs.objects == ["ClusterIssuer acme", "Secret flux-system/deploy-key", "Secret notes/by-hand"]
+    assert needs.installations == ["Deployment a/b", "release c/d"]
+
+
+def test_kustomization_with_inline_settings_is_saved(rebuild):
+    found = rebuild(objects=talos_with_flux(postBuild={"substitute": {"GREETING": CANARY}}), engine="flux")
+    assert ("Kustomization flux-system/apps" in found.needs.objects, CANARY in str(found)) == (True, False)
+
+
+def test_release_that_the_owner_has_in_git_is_left_to_gitops_unless_that_needs_it(rebuild, tmp_path):
+    objects = [*talos_with_flux(), manifest("HelmRelease/flux-system/flux-system", **of_kustomization("apps"))]
+    found = rebuild(INSTALL, INSTALL.replace("edge", "flux-system"), objects=objects, engine="flux")
+    assert [call.split()[2] for call in run_block(found, "The platform", tmp_path)] == ["flux-system"]
+
+
+def test_page_says_if_talos_has_not_listed_everything(rebuild):
+    assert ["can be incomplete" in rebuild(unread=unread).files["README.md"] for unread in ({}, {"Secret": "forbidden"})] == [False, True]
+
+
+@pytest.mark.parametrize(("engine", "folder"), [("flux", "git/clusters/talos/rebuild"), ("none", "talos/rebuild")])
+def test_edited_page_stays(rebuild, tmp_path, engine, folder):
+    write_rebuild(rebuild(objects=talos_with_flux(), engine=engine), tmp_path)
+    readme = tmp_path / folder / "README.md"
+    readme.write_text(edited := f"{readme.read_text()}Ask the neighbour for the key.\n")
+    page = write_rebuild(rebuild(objects=[*talos_with_flux(), manifest("Secret/a/new")], engine=engine), tmp_path)
+    assert (readme.read_text(), "Merge README.md.new" in page.edits[0]) == (edited, True)

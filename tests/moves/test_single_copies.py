@@ -1,0 +1,42 @@
+"""The warnings of `migrate finish` about what exists only once."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.moves.finish.single_copies import single_copies
+from tests.support.copied_claims import context_of
+from tests.support.manifests import claim, manifest, plan
+
+NIGHTLY, HAS_RUN = {"sourcePVC": "data", "trigger": {"schedule": "0 3 * * *"}}, {"lastSyncTime": "2026-12-01T03:00:00Z"}
+
+
+def warnings(*on_talos, backup=NIGHTLY, status=HAS_RUN, secrets=lambda: {"exists": True, "copied": True}):
+    context = context_of([], [manifest("ReplicationSource/notes/data", backup, status=status), *on_talos])
+    systems, migration = {**context.systems, "talos": SimpleNamespace(secrets=secrets)}, SimpleNamespace(recorded=lambda _: context.inventory)
+    return " ".join(single_copies(replace(context, systems=systems, migration=migration, plan=plan({"notes": {}}))))
+
+
+def test_home_with_second_copies_gets_no_warning():
+    assert warnings() == ""
+
+
+@pytest.mark.parametrize("change", [{"sourcePVC": "other"}, {"paused": True}, {"trigger": {"manual": "once"}}, {}])
+def test_backup_counts_only_if_it_has_run_and_will_run_again(change):
+    assert "no backup by VolSync was found: notes" in warnings(backup=NIGHTLY | change, status=HAS_RUN if change else {})
+
+
+def test_secrets_on_one_computer_are_named():
+    assert "Keep a copy of secrets.yaml" in warnings(secrets=lambda: {"exists": True, "copied": False, "file": "secrets.yaml"})
+
+
+def test_volume_of_longhorn_is_named_also_if_another_part_cannot_be_checked():
+    def fail():
+        raise Unreachable("the folder is not mounted")
+
+    said = warnings(
+        claim("notes", "data", csi={"driver": "driver.longhorn.io", "volumeHandle": "a"})[1] | {"status": {"phase": "Bound"}}, secrets=fail
+    )
+    assert ("could not be checked: the folder is not mounted" in said, "second healthy replica of notes/data" in said) == (True, True)

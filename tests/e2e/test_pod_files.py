@@ -138,13 +138,14 @@ def test_data_is_found_at_each_place_and_nothing_else_is(case):
     assert dict(re.findall(r"hoard/hoard:(.*?) \((.*?),", error["what"])) == {
         "/app/my notes": "container's own files",
         "/home/node/.flows": "container's own files",
+        "/var/www/config": "container's own files",
         "/srv/data": "volume of the image",
         "/loki": "emptyDir",
         "/var/lib/mysql": "container's own files",
     }
     saved = save(case, error)
     assert "-- Dump completed" in saved.pop("dump")
-    assert saved.pop("./config") == "key\n"
+    assert (saved.pop("./config"), saved.pop("./config.php")) == ("key\n", "salt\n")
     assert saved == {"./notes.sqlite": "own\n", "./records": "covered\n", "./example.db": "of the image\n", "./chunk": "chunk\n"}
     leave_behind(case, error)
     assert "container no-shell of hoard/hoard (its image has no shell)" in case.migrate("preflight app hoard", status=None)

@@ -56,6 +56,10 @@ spec:
       - name: home-folder
         image: ghcr.io/home/flows:1
         command: [sh, -c, 'mkdir -p /home/node/.flows; echo key >/home/node/.flows/config; sleep inf']
+      - name: beside-its-claim
+        image: ghcr.io/home/cloud:1
+        command: [sh, -c, 'mkdir -p /var/www/config; echo salt >/var/www/config/config.php; sleep inf']
+        volumeMounts: [{name: claim, mountPath: /srv}]
       - name: image-volume # it covers a folder of the claim
         image: declares-volume:1
         command: [sh, -c, 'echo safe >/srv/safe.db; echo covered >/srv/data/records; sleep inf']

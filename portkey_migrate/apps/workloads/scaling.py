@@ -251,6 +251,8 @@ def _starting(context: Context, workload: Ref, progress: str, watch: Ref, **valu
     why, command = explain(context, workload, context.pods(workload))
     if workload.system == "target" and not context.rolling_back and (cause := _why_start_fails(context)):
         return block(f"the app cannot start: {cause}", **values).changed(fix=command)
+    if workload.system == "source" and command and cannot_start(context.pods(workload)):  # there is no further cluster to go back to
+        return not_yet(f"{why}. See why: {command.splitlines()[-1]}", watch, "you to repair the app on K3s", **values).changed(fix=command)
     return not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=command)
 
 

@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, Refused, Unreachable, Usage
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, TRIAL, TrialResult, trial_task
+from portkey_migrate.core.model.trials import INCONCLUSIVE, JUDGING_STEP, PASSED, TRIAL, TrialResult, trial_task
 from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.journal.rows import Subject, Transition
@@ -117,7 +117,8 @@ class Trial:
             return Outcome(self.app, "prepared", lines=lines, details={"trial": details})
         hints = [f"migrate try {self.app} --keep (leaves it running)"] if forwards is None else []
         has_worked = result.start_seconds is not None
-        hints += [f"migrate advance {self.app} (moves it all the same)" if has_worked else f"migrate try {self.app} (after a fix)"]
+        hints += [] if has_worked else [f"migrate try {self.app} (after a fix)"]
+        hints += [f"migrate advance {self.app} (moves it all the same)"] if has_worked or result.outcome == INCONCLUSIVE else []
         error = Refused(headline, why=" ".join(findings), safe=state, hint=" | ".join(hints), log_excerpts=logs)
         return Outcome(self.app, "prepared", error.exit, tuple(kept), error, details={"trial": details})
 

@@ -115,7 +115,8 @@ class Transitions:
         """The question before the downtime says it too, but `-y` does not show that."""
         trial = self.subjects.journal.latest_trials().get(subject.id) if subject.state == self.subjects.full_lifecycle(subject).prepared else None
         if trial is not None and trial.result is not None and trial.result.start_seconds is None:
-            self.say({"event": "note", "text": f"Warning: {subject.id} did not work in its last trial. {trial.result.findings[0]}"})
+            text = f"Warning: {subject.id} did not work in its last trial, which {trial.result.summary}. {trial.result.findings[0]}"
+            self.say({"event": "note", "text": text})
 
     def _report_shorter_soak(self, subject: Subject) -> None:
         """The end of a soak is recorded when it begins. An app cannot move again by itself if all have moved at once."""

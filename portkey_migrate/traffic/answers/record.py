@@ -99,6 +99,7 @@ def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https:
     cluster = CLUSTERS[side]
     if now.is_failure:
         controller = f"check that the ingress controller of {cluster} runs and serves port {place.port}, and that this computer reaches it"
+        controller += ". If other hosts answer there, a NetworkPolicy of the app may keep that controller out"
         return Severity.DOWN, _look_at_pods(place, side) if now.status else controller
     if now.is_default_page and not before.is_default_page:
         reasons = "its class or Gateway is missing, or a Middleware that it names"

@@ -169,3 +169,11 @@ def ready_since(time):
 )
 def test_start_is_given_up_only_if_nothing_that_it_could_wait_for_is_under_way(pods, expected) -> None:
     assert cannot_start(pods) == expected
+
+
+@pytest.mark.parametrize(("restarts", "is_asked"), [(2, False), (3, True)])
+def test_rollback_asks_for_a_repair_if_the_app_keeps_crashing_on_k3s_too(restarts, is_asked) -> None:
+    view = context(Cluster([crashing(restarts)]), FakeClock())
+    view.systems, view.rolling_back = {"source": view.systems["target"]}, True
+    result = Scale("source", "Deployment", "a", "web", 1).verify(Change(Ref("source", "Deployment", "a", "web"), UP.before, UP.after), view)
+    assert (result.verdict, "repair" in result.waits_for, f"{KUBECTL} logs pod/web-1" in result.message) == ("not-yet", is_asked, is_asked)

@@ -124,10 +124,6 @@ class Installation:
         return bool(is_public) and all(_name(option) in _PLAIN for option in self.options)
 
     @property
-    def value_files(self) -> list[str]:
-        return self._values_of("--values")
-
-    @property
     def has_repository(self) -> bool:
         """False: the chart is a folder or an archive of the operator."""
         return bool(self._options(["--repo"])) or ("/" in self.chart and not self.chart.startswith(_OWN_FOLDER))
@@ -188,12 +184,12 @@ class Installation:
         """Prints the newest revision of the release. `helm status` would also print its values, which can be secret."""
         return (self.program, "history", self.release, "--max", "1", "--output", "json", *self._options(_OF_CLUSTER))
 
-    def _values_of(self, name: str) -> list[str]:
-        """A value is the next word, or it follows its option as in `--namespace=a` and `-na`."""
+    def values_of(self, name: str) -> list[str]:
+        """The values of an option. Each is the next word, or it follows its option as in `--namespace=a` and `-na`."""
         return [option[-1] if option[1:] else re.sub(r"^(--[^=]*|-.)=?", "", option[0]) for option in self.options if _name(option) == name]
 
     def _last(self, name: str) -> str:
-        return "".join(self._values_of(name)[-1:])
+        return "".join(self.values_of(name)[-1:])
 
     def _options(self, names: Collection[str]) -> Words:
         return tuple(word for option in self.options if _name(option) in names for word in option)

@@ -86,6 +86,7 @@ def what_runs(cluster):
 def rebuild(home, page, after_the_page=lambda: None):
     """Only a checkout of the folder for Git outlives the plan and the journal."""
     home.target.wait_for_workloads(*home.apps)
+    wait_for("the end of the entrance", lambda: home.target.get("/api/v1/namespaces/pm-entrance") is None)
     before, checkout = what_runs(home.target), shutil.move(home.folder / "git", home.home / "checkout")
     shutil.rmtree(home.folder)
     readme = checkout / page["readme"]

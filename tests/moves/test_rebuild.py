@@ -74,6 +74,17 @@ def test_values_that_can_be_secret_are_saved_by_the_owner(rebuild, tmp_path, opt
     assert run_block(found, "The platform", tmp_path)[0].endswith("--values saved/values/edge.edge.yaml")
 
 
+def test_app_that_has_waited_with_0_replicas_is_rebuilt_running(rebuild):
+    commands = (f"{INSTALL} --set alerts.replicas=0", "kubectl --context {target} scale deployment/exporter --replicas=0")
+    found = rebuild(*commands, values={"alerts": {"replicas": 0}})
+    assert ("replicas" in str(found), found.needs.values, found.needs.tasks) == (False, [], [])
+
+
+@pytest.mark.parametrize(("owner", "saved"), [("CephCluster.ceph.rook.io", ["Secret a/key"]), ("ExternalSecret", [])])
+def test_copied_secret_is_saved_unless_its_owner_can_make_it(rebuild, owner, saved):
+    assert rebuild(objects=[manifest("Secret/a/key", owner=manifest(f"{owner}/a/b"), **COPIED)]).needs.objects == saved
+
+
 def test_saving_from_a_cluster_that_fails_keeps_the_private_file(rebuild, tmp_path):
     found, file = rebuild(INSTALL, values={"greeting": CANARY}), tmp_path / "saved/values/edge.edge.yaml"
     run_block(found, "Today", tmp_path, "helm() { echo saved; }")
@@ -110,7 +121,9 @@ def test_moved_address_is_written_with_the_pools(rebuild, tmp_path):
 
 
 def test_namespace_keeps_its_profile_and_loses_its_fence(rebuild):
-    namespaces = [manifest(f"Namespace//{name}", labels={ENFORCE: "privileged", "portkey-migrate.io/fence-a": "open"}) for name in ("a", "pm-try-a")]
+    namespaces = [
+        manifest(f"Namespace//{name}", labels={ENFORCE: "privileged", "portkey-migrate.io/fence-a": "open"}, **COPIED) for name in ("a", "pm-try-a")
+    ]
     assert yaml.safe_load(rebuild(objects=namespaces).files["namespaces.yaml"])["metadata"] == {"name": "a", "labels": {ENFORCE: "privileged"}}
 
 

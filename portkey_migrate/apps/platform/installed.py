@@ -34,7 +34,7 @@ class InstalledRelease(NamedTuple):
     @property
     def stops_pods(self) -> bool:
         """Whether the plan has installed it for an app, whose move has started its Pods without Helm."""
-        return any("replica" in word.lower() and word.endswith("=0") for option in self.installation.options for word in option)
+        return bool(_zero_replicas(self.installation))
 
     @property
     def can_follow_git(self) -> bool:
@@ -56,10 +56,16 @@ def release_of(installation: helm.Installation, running: ChartValues | None, hom
     """Any value that the plan does not state can be a secret: it comes from K3s, or the owner has set it since."""
     if running is None:
         return InstalledRelease(installation, "", None)
-    layers = (layer for file in installation.value_files for layer in documents_in(file, home))
+    layers = (layer for file in installation.values_of("--values") for layer in documents_in(file, home))
     stated = flatten(reduce(helm.merged, (*layers, unflatten(installation.overrides)), dict[str, Any]()))
-    is_stated = all(value == {} or (path, value) in stated.items() for path, value in flatten(running.values).items())
-    return InstalledRelease(installation, running.version, running.values if is_stated and not looks_secret(running.values) else None)
+    fields = {path: value for path, value in flatten(running.values).items() if value != 0 or path not in _zero_replicas(installation)}
+    is_stated = all(value == {} or (path, value) in stated.items() for path, value in fields.items())
+    return InstalledRelease(installation, running.version, unflatten(fields) if is_stated and not looks_secret(running.values) else None)
+
+
+def _zero_replicas(installation: helm.Installation) -> list[str]:
+    """The paths of the values that keep an app stopped until its move. A plan gives them with `--set`, and lasting ones as overrides."""
+    return [word.removesuffix("=0") for word in installation.values_of("--set") if word.endswith("replicas=0")]
 
 
 def _running(release: ObjectKey, context: Context) -> ChartValues | None:

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, generator_of, in_git, is_automated
-from portkey_migrate.apps.gitops.argocd.checks import TOLERATED, _reverts_pause
+from portkey_migrate.apps.gitops.argocd.checks import TOLERATED, reverts_pause
 from portkey_migrate.apps.storage.volsync import uses_restic
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.core.model import value_at
@@ -34,7 +34,7 @@ def needed_commits(home: Home) -> Iterator[Commit]:
             change = f"let ApplicationSet {key.name} ignore /spec/syncPolicy of its Applications, or it restarts a stopped app"
             yield Commit(change, "argocd-tolerates-a-pause", "applicationsets-tolerate-a-pause")
     for parent in (parent for parent in home.source.all("Application") if in_git(parent, "Application")):
-        if any(is_automated(found) and _reverts_pause(parent, name) for name, found in applications.items()):
+        if any(is_automated(found) and reverts_pause(parent, name) for name, found in applications.items()):
             name = parent["metadata"]["name"]
             yield Commit(f"let Application {name} ignore /spec/syncPolicy/automated of its Applications, or it restarts a stopped app")
     backups = (key for app in home.assignment.apps.values() for key in app.of_kind("ReplicationSource") if uses_restic(objects[key]))

@@ -12,6 +12,7 @@ from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.platform_parts import main_image
+from portkey_migrate.apps.gitops.argocd.folder import DEPLOYS_APPS
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.home import Home
@@ -33,7 +34,6 @@ _LONGHORN_FOLDER = "/var/lib/longhorn"
 _NEWEST_TRAEFIK = {"40.0.0": "v3.7.0", "40.0.1": "v3.7.0", "40.1.0": "v3.7.1", "40.2.0": "v3.7.1", "40.3.0": "v3.7.4"}
 _IMAGE = re.compile(r"((?P<registry>[^/]+[.:][^/]+)/)?(?P<repository>[^:@]+):(?P<tag>.+)")
 _MONITORING = re.compile(r"(?i)((service|pod)monitors?|prometheusrules?)\.?(enabled|create)$")
-_DEPLOYS_APPS = re.compile(r"(.*\.)?(extraObjects|additionalApplications)|argocd-apps\.application(set)?s")
 _QUESTIONS = (
     (re.compile(r"\.backupTarget$"), "both clusters would write to this backup target"),
     (re.compile(r"\.existingClaim$"), "this claim is not copied"),
@@ -50,7 +50,7 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     values = flatten(release.values)
     found = dict.fromkeys(address_requests(release.values), Override(None, "Talos has its own addresses"))
     for path, value in values.items():
-        if value and release.component.name in GITOPS and (root := _DEPLOYS_APPS.match(path)):
+        if value and release.component.name in GITOPS and (root := DEPLOYS_APPS.match(path)):
             found[root[0]] = Override(None, "could start apps before their turn")
         elif value and _MONITORING.search(path) and not _has_monitoring_api(release, home):
             found[path] = Override(value=False, reason="Talos has no Prometheus operator yet")

@@ -15,6 +15,7 @@ from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import rule_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY
+from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.traffic.addresses.ingress_address import SECOND_SERVICE
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS
@@ -26,7 +27,7 @@ ADDRESS_KINDS = (
 #: The workloads that Talos itself runs.
 _OF_TALOS = ("Deployment/kube-system/coredns", "DaemonSet/kube-system/kube-flannel", "DaemonSet/kube-system/kube-proxy")
 #: The beginnings of names that belong to this migration or to this cluster.
-_NOT_REBUILT = ("pm-", JOURNAL_SECRET, "bootstrap-token-")
+_NOT_REBUILT = (JOURNAL_SECRET, "bootstrap-token-")
 #: A new cluster would refuse the addresses in a copy of these.
 _WITH_ADDRESSES = ("Service", "Endpoints", "EndpointSlice")
 #: The labels that Kubernetes, `migrate` and the GitOps engines keep for themselves.
@@ -44,7 +45,7 @@ class Contents:
         self._index = ObjectIndex(ClusterObjects(map(_unmarked, cluster.values()), cluster.kinds, cluster.unread))
         self._deployers = Deployers(self._index)
         self._from_git = {*ahead, *engine.releases_of_the_owner(cluster), *filter(self._deployers.source_of, cluster)}
-        self._lasting = [key for key in self._index.keys if not key.name.startswith(_NOT_REBUILT) and not key.namespace.startswith(_NOT_REBUILT)]
+        self._lasting = [key for key in self._index.keys if self._lasts(key) and self._lasts(ObjectKey("Namespace", "", key.namespace))]
 
     def comes_from_git(self, key: ObjectKey | None) -> bool:
         """Whether Git has an object, or the owner's own description of a Helm release."""
@@ -85,11 +86,18 @@ class Contents:
         found = {self._deployers.release_of(key) or key for key in own}
         return sorted(key for key in found - self._from_git if key.kind not in self._engine.folder_kinds)
 
+    def _lasts(self, key: ObjectKey) -> bool:
+        manifest = self.cluster.get(key)
+        is_temporary = key.name.startswith("pm-") and key in self._copied and key not in self._from_git
+        return not (is_temporary or key.name.startswith(_NOT_REBUILT) or value_at(manifest, "metadata.deletionTimestamp"))
+
     def _is_only_here(self, key: ObjectKey) -> bool:
         return key not in self._from_git and not self._has_owner(key) and not self._deployers.release_of(key)
 
     def _has_owner(self, key: ObjectKey) -> bool:
-        return bool(self.cluster[key]["metadata"].get("ownerReferences"))
+        """Whether another object makes it again. An operator can also adopt a copied Secret that it cannot make, as one for an external Ceph."""
+        is_adoptable = key in self._copied and key.kind in ("Secret", "ConfigMap")
+        return any(not is_adoptable or owner["kind"].endswith("Secret") for owner in self.cluster[key]["metadata"].get("ownerReferences") or ())
 
     def _is_saved(self, key: ObjectKey) -> bool:
         """Of most kinds only the copies from K3s count, because controllers make many more objects that nothing marks as theirs."""

@@ -35,14 +35,14 @@ class Platform:
         self.commands: list[Words] = []
         self.files: dict[str, str] = {ADDRESSES: text_of(self._addresses)} if self._addresses else {}
         self.values_to_save: list[ObjectKey] = []  # releases
-        self.stopped: list[str] = []  # releases whose values have 0 replicas
+        self.stopped: list[str] = []  # releases whose saved values have 0 replicas
         self.other_tasks: dict[str, None] = {}  # their commands cannot be repeated, or not be shown
         for task, words in commands_for_talos(tasks):
             if (installation := helm.installation(words)) is not None:
                 self._add_release(task, installation)
             elif is_kubectl_apply(words):
                 self._add_manifests(task, words)
-            elif not {"wait", "get", "status"}.intersection(words):
+            elif not {"wait", "get", "status", "--replicas=0"}.intersection(words):
                 self.other_tasks[task.name] = None
         if self._addresses and _APPLY_ADDRESSES not in self.commands:
             self.commands.append(_APPLY_ADDRESSES)
@@ -63,10 +63,10 @@ class Platform:
         file = values_file(key)
         if release.values is None:
             self.values_to_save.append(key)
+            self.stopped += [key.name] if release.stops_pods else []
             file = f"{{saved}}/{file}"
         else:
             self.files[file] = document(release.values)
-        self.stopped += [key.name] if release.stops_pods else []
         self._add(task, installation.again(release.version, file))
 
     def _add_manifests(self, task: Task, words: Words) -> None:

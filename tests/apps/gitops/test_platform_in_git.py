@@ -40,7 +40,7 @@ def test_chart_of_the_plan_is_described_as_it_runs():
         {"running": None},
         {"running": RUNNING._replace(values={"port": 2})},
         {"command": f"{INSTALL} --post-renderer ./own"},
-        {"command": f"{INSTALL} --set-json server.replicas=0"},
+        {"command": f"{INSTALL} --set server.replicas=0"},
         {"command": INSTALL.replace("oci://charts.example", "{repo}")},
         {"on_talos": [manifest("HelmRelease/tools/own", {"releaseName": "metrics"}), argocd.application("metrics")]},
     ],

@@ -39,7 +39,7 @@ def _applications(context: Context, side: str) -> dict[str, Mapping[str, Any] | 
     return {name: _by_name(context, side, "Application").get(name) for name in inventory_of(context).applications}
 
 
-def _reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
+def reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
     """Whether an Application deploys the one of this name, and would give it the sync policy in Git again."""
     rules = (rule for rule in value_at(parent, "spec.ignoreDifferences") or () if rule.get("kind") in ("Application", "*"))
     is_ignored = any(TOLERATED.intersection(rule.get("jsonPointers") or ()) for rule in rules if rule.get("name") in (None, "", name))
@@ -57,7 +57,7 @@ def gitops_pause_is_tolerated(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster, and no parent Application on K3s, reverts a sync pause of the app's Applications."""
     automated = [name for name, application in _applications(context, "source").items() if is_automated(application)]
     for name, parent in _by_name(context, "source", "Application").items():
-        if reverted := [child for child in automated if _reverts_pause(parent, child)]:
+        if reverted := [child for child in automated if reverts_pause(parent, child)]:
             what = f"Application {name} on K3s would revert a sync pause of {listed(reverted)}"
             return block(what, [f"add to the spec of Application {name}:", *_FOR_PARENT], cluster="source")
     tolerated, reverting = [], []

@@ -32,6 +32,8 @@ _OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-pat
 #: These are installed after all storage.
 _CAN_HAVE_CLAIMS = ("traefik", "ingress-nginx", "argocd", "flux-system", MONITORING.name)
 _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enforce}=privileged"
+#: Flux removes the labels of the manager `kubectl` from a namespace that Git has too (facts/flux#drift).
+_OWN_MANAGER = "--field-manager=portkey-migrate"
 _ISSUED = {"cert-manager.io/issuer-name", "cert-manager.io/certificate-name"}
 _KUBECTL = ("kubectl", "--context", "{target}")
 
@@ -212,7 +214,7 @@ def _allow_host_access(home: Home, other: OtherComponent | None = None) -> Itera
     if names := [f"namespace/{name}" for name in privileged_namespaces(home, other)]:
         yield Item(
             {"task": f"allow-host-for-{other.name}" if other else "allow-host-access",
-             "run": [*_KUBECTL, "apply", "--server-side", "--filename", f"{{plan}}/{namespaces_file(other)}"],
+             "run": [*_KUBECTL, "apply", "--server-side", _OWN_MANAGER, "--filename", f"{{plan}}/{namespaces_file(other)}"],
              "done": [*_KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]},
             "Talos allows Pods to use their node only in a namespace with a label",
         )  # fmt: skip

@@ -111,13 +111,6 @@ def charts_of(release: Release, home: Home) -> dict[str, str]:
     return {f"{chart.get('alias') or chart.get('name')}.": str(chart.get("name")) for chart in dependencies}
 
 
-def applications_in_git(home: Home) -> list[str]:
-    """The Applications of the platform whose charts or values are only in Git."""
-    applications = {key for workload in home.assignment.platform if (key := deployer_of(workload, home)) and key.kind == "Application"}
-    sources = {key.name: chart_source(home.assignment.objects[key]) for key in applications}
-    return sorted(name for name, source in sources.items() if not source.get("chart") or value_at(source, "helm.valueFiles"))
-
-
 def _usual(component: Component, workloads: Sequence[ObjectKey], home: Home) -> Release:
     """The release of a component that K3s has from manifests, or not at all. What K3s has in kube-system gets a namespace of its own."""
     chart = component.chart or component.name

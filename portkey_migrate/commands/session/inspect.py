@@ -25,7 +25,6 @@ from portkey_migrate.commands.inspection.folders import refusals
 from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.phases import TALOS_RUNS
-from portkey_migrate.commands.inspection.releases import applications_in_git
 from portkey_migrate.commands.inspection.simulation import simulation
 from portkey_migrate.commands.session import git_files
 from portkey_migrate.commands.session.connections import Connections, environment
@@ -39,7 +38,7 @@ from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
-from portkey_migrate.core.text import count, listed
+from portkey_migrate.core.text import count
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
 
@@ -104,13 +103,9 @@ def init(
     seen = f"K3s {version} on {count(len(home.machines), 'machine')}, with {count(len(home.apps), 'app')}"
     contexts = {side: connections.context(side) for side in ("source", *(["target"] if home.target is not None else []))}
     repo = _checkout(repo, connections)
-    has_plan = any((folder / "phases").glob("[!.]*.y*ml"))
-    if not (repo or has_plan) and options.prompt is not None and (applications := applications_in_git(home)):
-        question = f"Git has the charts or values of {listed(applications)}. Path of your checkout (empty for none): "
-        repo = _checkout(options.prompt(question).strip(), connections)
     if repo:
         home = replace(home, charts=_charts(repo), values_in_git=cache(partial(values_in_file, repo)), files_in_git=cache(partial(_texts, repo)))
-    if has_plan:
+    if any((folder / "phases").glob("[!.]*.y*ml")):
         connections.settings.remember(contexts, repo)
         return _compare(home, folder, state, seen)
     written, kept = _write(folder, files(home))

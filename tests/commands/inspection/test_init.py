@@ -93,19 +93,18 @@ def init_with_a_chart_in_git(tmp_path, monkeypatch):
     monkeypatch.setattr(inspect, "_read", lambda *_: home)
     monkeypatch.setattr(inspect, "_notice_other_migration", lambda *_: None)
 
-    def run(repo="", prompt=None, settings=None):
+    def run(repo="", settings=None):
         file, context = tmp_path / "settings.yaml", SimpleNamespace(name="k3s", kubeconfig="config")
         monkeypatch.setattr(inspect, "_connect", lambda *_: SimpleNamespace(settings=Settings(str(file), settings or {}), context=lambda _: context))
-        inspect.init(tmp_path, tmp_path / "state", Options(prompt=prompt), "home", repo=repo)
+        inspect.init(tmp_path, tmp_path / "state", Options(), "home", repo=repo)
         return "".join(phase.read_text() for phase in tmp_path.glob("phases/*")), yaml.safe_load(file.read_text()).get("repo")
 
     return run
 
 
-@pytest.mark.parametrize("is_asked", [False, True])
-def test_first_run_gets_the_checkout_and_remembers_it(init_with_a_chart_in_git, tmp_path, is_asked):
+def test_first_run_gets_the_checkout_and_remembers_it(init_with_a_chart_in_git, tmp_path):
     checkout = str(tmp_path / "checkout")
-    phases, remembered = init_with_a_chart_in_git(prompt=lambda _: f"{checkout}\n") if is_asked else init_with_a_chart_in_git(checkout)
+    phases, remembered = init_with_a_chart_in_git(checkout)
     assert ("{repo}/devices" in phases, remembered) == (True, checkout)
 
 

@@ -12,7 +12,7 @@ PAGES = sorted(
     [*REPOSITORY.glob("*.md"), *REPOSITORY.glob("[!.]*/README.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("tests/*/README.md")]
 )
 #: Folders that exist only after a command or a test has run, and the prefix of a key in a ResourceQuota.
-NOT_IN_THE_REPOSITORY = re.compile(r"state/.+|(undo|charts|runs|site0|count)/")
+NOT_IN_THE_REPOSITORY = re.compile(r"git/|talos/(machines|rebuild)/|state/.+|(undo|charts|runs|site0|count)/")
 
 
 def anchors(page):

@@ -129,6 +129,7 @@ def test_home_with_flux_is_rebuilt(tmp_path, installed, site, end_of_home):
     file = "clusters/talos/helmrelease/kube-system/cilium.yaml"
     home.git.commit({file: home.git.files[file].replace("7445", "7446")})
     wait_for("the owner's change of Cilium", lambda: values_of_cilium(home.target)["k8sServicePort"] == 7446)
+    assert (home.json("git")["removed"], "7446" in (home.folder / "git" / file).read_text()) == ([], True)
     page = finish(home)
     secrets = ["Secret cert-manager/acme-account", "Secret flux-system/flux-system", "Secret flux-system/sops-age"]
     assert page["needs"]["objects"] == ["Kustomization flux-system/blog", *secrets]
@@ -159,8 +160,9 @@ def test_home_with_argo_cd_is_rebuilt(tmp_path, installed, site, end_of_home):
         home.target.patch(f"{argocd.API}/applications/cilium", {"operation": {"sync": {}}})
         wait_for("the owner's change of Cilium", lambda: values_of_cilium(home.target)["k8sServicePort"] == 7446)
 
-    change_in_git(home, "talos-apps/application/argocd/cilium.yaml", "7445", "7446")
+    change_in_git(home, file := "talos-apps/application/argocd/cilium.yaml", "7445", "7446")
     sync_cilium()
+    assert (home.json("git")["removed"], "7446" in (home.folder / "git" / file).read_text()) == ([], True)
     page = finish(home)
     assert page["needs"]["objects"] == ["Application argocd/certs", "Application argocd/wiki", "Secret argocd/home"]
     rebuild(home, page, sync_cilium)

@@ -128,16 +128,17 @@ def test_namespace_keeps_its_profile_and_loses_its_fence(rebuild):
 
 
 def talos_with_flux(**of_apps):
-    of_git = of_kustomization("apps")
-    return [
-        kustomization("talos-root", "./clusters/talos"),
-        manifest("GitRepository/flux-system/home", {"secretRef": {"name": "deploy-key"}}, **of_kustomization("talos-root")),
-        manifest("Kustomization/flux-system/apps", kustomization("apps", "./apps", **of_apps)["spec"], **of_kustomization("talos-root"), **COPIED),
-        manifest("Secret/flux-system/deploy-key", **of_git),
-        manifest("Secret/notes/in-git", **of_git, **COPIED),
-        manifest("HelmRelease/edge/edge", **of_git),
-        workload("Deployment/notes/notes", **of_git, **COPIED),
-    ]
+    repository = manifest("GitRepository/flux-system/home", {"secretRef": {"name": "deploy-key"}}, **of_kustomization("talos-root"))
+    secrets = [manifest("Secret/flux-system/deploy-key"), manifest("Secret/notes/in-git", **COPIED)]
+    in_git = [*secrets, manifest("HelmRelease/edge/edge"), workload("Deployment/notes/notes", **COPIED)]
+    apps = kustomization("apps", "./apps", in_git, **of_apps)
+    apps["metadata"] |= COPIED
+    return [kustomization("talos-root", "./clusters/talos", [repository, apps]), repository, apps, *in_git]
+
+
+def test_kustomization_whose_file_has_left_git_is_saved(rebuild):
+    left = manifest("Kustomization/flux-system/configs", **of_kustomization("talos-root"))
+    assert "Kustomization flux-system/configs" in rebuild(objects=[*talos_with_flux(), left], engine="flux").needs.objects
 
 
 def test_what_git_lacks_is_named(rebuild):

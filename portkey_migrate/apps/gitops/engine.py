@@ -104,6 +104,10 @@ class GitOps:
         """The check `git-does-not-deploy-the-app`."""
         return skip(_NO_ENGINE)
 
+    def not_in_git(self, on_talos: ClusterObjects) -> set[ObjectKey]:
+        """The objects of the engine that no Git has, or has any more."""
+        return set()
+
     def loose_ends(self, on_talos: ClusterObjects) -> Iterable[tuple[str, str]]:
         """The objects of the engine that are paused or in no Git, each as the reason and the name."""
         return ()

@@ -7,8 +7,6 @@ from functools import reduce
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
-import yaml
-
 from portkey_migrate.apps.assignment.objects import Object, labels_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
@@ -19,7 +17,7 @@ from portkey_migrate.core.model.tasks import Words
 from portkey_migrate.core.plan.secrets import has_secret, is_secret_key
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
-from portkey_migrate.systems.kube.helm_values import ChartValues, read_values
+from portkey_migrate.systems.kube.helm_values import ChartValues, documents_in_file, read_values
 
 IN_THE_PLAN = "{plan}/"
 
@@ -98,11 +96,7 @@ def is_kubectl_apply(words: Words) -> bool:
 def documents_in(word: str, home: str) -> list[Object]:
     """The content of the YAML file beside the plan that a word of a command names. Any other word has none."""
     _, is_in_the_plan, path = word.partition(IN_THE_PLAN)
-    try:
-        documents = yaml.safe_load_all(Path(home, path).read_bytes()) if is_in_the_plan else ()
-        return [document for document in documents if isinstance(document, Mapping)]
-    except (OSError, yaml.YAMLError):
-        return []
+    return documents_in_file(Path(home, path)) if is_in_the_plan else []
 
 
 def planned_profiles(tasks: Sequence[Task], home: str) -> dict[str, str]:

@@ -68,7 +68,7 @@ class GitPage(NamedTuple):
         if self.readme.rpartition("/")[0] == self.folder:  # nothing was written for GitOps
             return [Line(f"Keep this folder in your repository, as {self.folder}. No cluster deploys it.")]
         return [
-            Line("Copy the folder into your repository, review it, commit and push."),
+            Line("Copy the folder into your repository, review it, commit and push. That replaces your edits there, also in kustomization.yaml."),
             Line("From the task git-takes-over on, Talos takes its Kustomizations or Applications only from this folder, and not from those of K3s."),
             Command(f"cp -R {shell_word(os.path.relpath(self.directory) + '/.')} REPOSITORY"),
             *(Command(f"rm -f REPOSITORY/{shell_word(path)}", label="and: ") for path in self.removed),

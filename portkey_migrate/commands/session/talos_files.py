@@ -7,13 +7,12 @@ import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from jinja2 import Environment, StrictUndefined
-
 from portkey_migrate.commands.report.talos_files import README, TalosFilesPage
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.generated_files import write_unless_edited
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.templates import render
 from portkey_migrate.journal import state_files
 from portkey_migrate.machines.talos.discovery import CONTROL_PLANE
 from portkey_migrate.machines.talos.patch_files import Machine, new_machines, patch_files, recorded_machines
@@ -42,9 +41,9 @@ def write_folder(folder: Path, machines: Sequence[Machine], plan: Plan, credenti
     if not generated:
         return None
     new, endpoints = new_machines(generated, plan), [machine.setup.ip for machine in machines if machine.setup.role == CONTROL_PLANE]
-    environment = Environment(undefined=StrictUndefined, trim_blocks=True, keep_trailing_newline=True)  # noqa: S701 (the page is Markdown)
-    environment.filters |= {"quoted": shlex.quote, "relative": lambda path: os.path.relpath(Path(path).resolve(), folder.resolve())}
-    readme = environment.from_string(_TEMPLATE.read_text(encoding="utf-8")).render(
+    readme = render(
+        _TEMPLATE,
+        {"relative": lambda path: os.path.relpath(Path(path).resolve(), folder.resolve())},
         machines=generated,
         new=new,
         endpoints=endpoints,

@@ -44,7 +44,9 @@ class Contents:
         self._copied = {key for key, manifest in cluster.items() if MADE_BY in annotations_of(manifest)}
         self._index = ObjectIndex(ClusterObjects(map(_unmarked, cluster.values()), cluster.kinds, cluster.unread))
         self._deployers = Deployers(self._index)
-        self._from_git = {*ahead, *engine.releases_of_the_owner(cluster), *filter(self._deployers.source_of, cluster)}
+        self._not_in_git = engine.not_in_git(cluster)
+        deployed = {key for key in cluster if self._deployers.source_of(key)} - self._not_in_git
+        self._from_git = {*ahead, *engine.releases_of_the_owner(cluster), *deployed}
         self._lasting = [key for key in self._index.keys if self._lasts(key) and self._lasts(ObjectKey("Namespace", "", key.namespace))]
 
     def comes_from_git(self, key: ObjectKey | None) -> bool:
@@ -103,7 +105,7 @@ class Contents:
         """Of most kinds only the copies from K3s count, because controllers make many more objects that nothing marks as theirs."""
         if key.kind == "Secret":
             return "kubernetes.io/service-account.name" not in annotations_of(self.cluster[key])
-        if key.kind in self._engine.folder_kinds:
+        if key in self._not_in_git:
             return True
         is_setting = rule_of(key.kind).is_copied and key not in self._index.workloads and key.kind not in (*_WITH_ADDRESSES, *ROUTE_KINDS)
         return key in self._copied and (is_setting or key.kind == DEFINITION)

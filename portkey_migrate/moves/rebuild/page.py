@@ -10,8 +10,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from jinja2 import Environment, StrictUndefined
-
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, read_cluster, short_kind
 from portkey_migrate.apps.gitops.engine import GitOps, done_tasks
 from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder, path_of
@@ -22,6 +20,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Plan, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
+from portkey_migrate.core.templates import render
 from portkey_migrate.moves.rebuild.contents import Contents
 from portkey_migrate.moves.rebuild.platform import Platform, for_the_shell, text_of, values_file
 
@@ -70,9 +69,9 @@ def rebuild_of(
     saved, elsewhere = contents.to_save(), [key for key in contents.from_elsewhere() if not platform.installs(key)]
     values = [f"{key.namespace}/{key.name}" for key in platform.values_to_save]
     needs = Needs([*map(_named, saved)], values, [*map(_named, elsewhere)], [*platform.other_tasks], sorted(cluster.unread))
-    environment = Environment(undefined=StrictUndefined, trim_blocks=True, keep_trailing_newline=True)  # noqa: S701 (the page is Markdown)
-    environment.filters |= {"quoted": shlex.quote, "values_file": values_file, "for_kubectl": _for_kubectl}
-    readme = environment.from_string(_TEMPLATE.read_text(encoding="utf-8")).render(
+    readme = render(
+        _TEMPLATE,
+        {"values_file": values_file, "for_kubectl": _for_kubectl},
         plan=plan,
         engine=engine.name,
         root=root,

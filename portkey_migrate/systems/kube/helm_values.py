@@ -57,6 +57,14 @@ def values_in_file(checkout: str, path: str) -> Mapping[str, Any] | None:
         return None
 
 
+def documents_in_file(file: Path) -> list[Mapping[str, Any]]:
+    """The values or the manifests in a file that a command of the plan names. There are none if it cannot be read."""
+    try:
+        return [_as_json(document) for document in yaml.safe_load_all(file.read_bytes()) if document]
+    except UNREADABLE:
+        return []
+
+
 def chart_source(application: Mapping[str, Any]) -> dict[str, Any]:
     """The source of an Application that has its chart."""
     sources = value_at(application, "spec.sources") or [value_at(application, "spec.source") or {}]
@@ -82,8 +90,12 @@ def overridden_spec(application: Mapping[str, Any], overrides: Mapping[str, Any]
 
 
 def _parsed(text: str | None) -> dict[str, Any]:
+    return _as_json(yaml.safe_load(text or "") or {})
+
+
+def _as_json(document: Any) -> dict[str, Any]:
     """Keys become text, as in Helm: the ports of ingress-nginx are numbers in YAML."""
-    return dict(json.loads(json.dumps(yaml.safe_load(text or "") or {}, default=str)))
+    return dict(json.loads(json.dumps(document, default=str)))
 
 
 def _of_release(secret: Mapping[str, Any]) -> ChartValues:

@@ -1,5 +1,7 @@
 """The platform in Talos' folder, for both engines. tests/e2e/test_rebuild.py gives such folders to the real ones."""
 
+import json
+
 import pytest
 import yaml
 
@@ -49,11 +51,13 @@ def test_release_stays_with_helm_if_a_file_would_change_it(case):
     assert written(**case) == {}
 
 
-def test_folder_is_the_same_once_its_root_has_applied_it():
+def test_values_that_the_owner_has_changed_in_git_stay():
     root = argocd.application("talos-root", {"group": "argoproj.io", "kind": "Application", "name": "metrics"})
-    assert (
-        written(on_talos=[manifest("HelmRelease/tools/metrics", **of_kustomization("talos-root")), argocd.application("metrics"), root]) == written()
-    )
+    edited = json.loads(json.dumps(written()).replace('"port": 1', '"port": 2'))
+    from_git = {"kubectl.kubernetes.io/last-applied-configuration": json.dumps({"spec": edited["Application"]})}
+    application = manifest("Application/argocd/metrics", edited["Application"] | {"info": ["set by hand"]}, annotations=from_git)
+    release = manifest("HelmRelease/tools/metrics", edited["HelmRelease"] | {"suspend": True}, **of_kustomization("talos-root"))
+    assert written(running=RUNNING._replace(values={"port": 2}), on_talos=[release, application, root]) == edited != written()
 
 
 def test_flux_before_2_3_gets_no_release():

@@ -225,6 +225,7 @@ class ArgoCd(GitOps):
     progress = staticmethod(progress_of)
     folder_is_applied = staticmethod(root.folder_is_applied)
     has_let_go = staticmethod(root.has_let_go)
+    not_in_git = staticmethod(root.not_in_git)
     loose_ends = staticmethod(root.loose_ends)
     needed_to_read_git = staticmethod(copies.credentials_of_repositories)
     has_inline_settings = staticmethod(has_inline_settings)

@@ -26,6 +26,7 @@ from portkey_migrate.apps.gitops.argocd.applications import (
 )
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, TalosFolder
 from portkey_migrate.apps.platform.carried import installation_of
+from portkey_migrate.apps.platform.installed import looks_secret
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -44,6 +45,7 @@ _PLAIN_FIELDS = {
 }
 #: The values with which the chart of a GitOps engine deploys apps.
 DEPLOYS_APPS = re.compile(r"(.*\.)?(extraObjects|additionalApplications)|argocd-apps\.application(set)?s")
+_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _GENERATES = "it would start all its Applications"
 _PLACES = ("repoURL", "path", "targetRevision")  # a long one can look like a secret
 _LOGIN = re.compile(r"(?<=://)(?!git@)[^/@]*@")
@@ -99,7 +101,13 @@ def _new_releases(request: FolderRequest, taken: Collection[str]) -> Iterator[Ob
     """
     for key, release in request.releases.items():
         origin, is_unique = release.installation.origin, sum(other.name == key.name for other in request.releases) == 1
-        if release.can_follow_git and is_unique and key.name not in taken and (origin is None or origin.kind != "Application"):
+        if not is_unique or key.name in taken or (origin is not None and origin.kind == "Application"):
+            continue
+        if applied := request.on_talos.get(ObjectKey("Application", request.names.argocd_namespace, key.name)):
+            # This is what the root has applied from Git, without the parameters that somebody has set in the cluster.
+            edited = json.loads(annotations_of(applied).get(_LAST_APPLIED) or "{}").get("spec")
+            yield from [_manifest(*ObjectKey.of(applied), edited)] if edited and not looks_secret(edited) else ()
+        elif release.can_follow_git:
             url, chart = release.installation.repository_and_chart
             source = {
                 "repoURL": url.removeprefix("oci://"),
@@ -205,7 +213,7 @@ def _for_file(kind: str, manifest: Object, public: Sequence[str]) -> tuple[Objec
         kept = {path: value for path, value in fields.items() if not any(f"{path}.".startswith(f"{field}.") for field in inline)}
         spec = unflatten({field.rpartition(".")[0]: {} for field in inline if "." in field} | kept)
     # The root removes each field that an earlier file had, with all below it. That is also why the empty parents stay.
-    applied = json.loads(annotations_of(manifest).get("kubectl.kubernetes.io/last-applied-configuration") or "{}")
+    applied = json.loads(annotations_of(manifest).get(_LAST_APPLIED) or "{}")
     would_lose = any(value_at(applied, f"spec.{field}") for field in inline)
     generators = spec.get("generators") or ()
     templates = (spec.get("template"), *(settings.get("template") for _, settings in generators_in(generators)))

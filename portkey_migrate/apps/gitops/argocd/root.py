@@ -13,6 +13,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import shell_word
@@ -97,10 +98,15 @@ def has_let_go(context: Context) -> CheckResult:
     return ok("Argo CD on Talos would not create the app again", cluster="target")
 
 
-def loose_ends(on_talos: ClusterObjects) -> Iterator[tuple[str, str]]:
+def not_in_git(on_talos: ClusterObjects) -> set[ObjectKey]:
     from_git = {(entry["kind"], entry["name"]) for application in on_talos.list("Application") for entry in in_git(application)}
+    return {key for key in on_talos if key.kind in folder.KINDS and (key.kind, key.name) not in from_git and not generator_of(on_talos[key])}
+
+
+def loose_ends(on_talos: ClusterObjects) -> Iterator[tuple[str, str]]:
+    only_here = not_in_git(on_talos)
     for key, manifest in on_talos.items():
         if key.kind == "Application" and not is_automated(manifest):
             yield "Application without automatic sync", key.name
-        if key.kind != "AppProject" and (key.kind, key.name) not in from_git and not generator_of(manifest):
+        if key.kind != "AppProject" and key in only_here:
             yield f"{key.kind} that does not come from Git", key.name

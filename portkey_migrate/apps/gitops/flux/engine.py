@@ -51,6 +51,7 @@ class Flux(GitOps):
     take_over = staticmethod(root.takeover_items)
     progress = staticmethod(progress_of)
     has_let_go = staticmethod(root.has_let_go)
+    not_in_git = staticmethod(root.not_in_git)
     loose_ends = staticmethod(root.loose_ends)
     releases_of_the_owner = staticmethod(platform.releases_of_the_owner)
     needed_to_read_git = staticmethod(platform.needed_to_read_git)

@@ -8,6 +8,7 @@ from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, deployer_of, named_by, source_of
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest
 from portkey_migrate.apps.platform.carried import stored_release
+from portkey_migrate.apps.platform.installed import InstalledRelease, looks_secret
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
@@ -19,14 +20,26 @@ def new_releases(request: FolderRequest, from_git: Collection[ObjectKey]) -> Ite
     """Flux continues a release of the same name and namespace. `from_git`: what the owner's files will deploy on Talos."""
     taken = {*from_git, *releases_of_the_owner(request.on_talos)}
     for key, release in request.releases.items() if _RELEASE_API in request.apis else ():
-        if release.can_follow_git and taken.isdisjoint((key, key._replace(kind=RELEASE))):
-            url, chart = release.installation.repository_and_chart
-            source = {"kind": "HelmRepository", "name": f"{key.name}-for-talos"}
-            repository = {"interval": "1h", "url": url, **({"type": "oci"} if url.startswith("oci://") else {})}
-            spec = {"interval": "1h", "chart": {"spec": {"chart": chart, "version": release.version, "sourceRef": source}}, "values": release.values}
-            place = {"namespace": key.namespace}
-            yield {"apiVersion": _SOURCE_API, "kind": source["kind"], "metadata": {"name": source["name"], **place}, "spec": repository}
-            yield {"apiVersion": _RELEASE_API, "kind": RELEASE, "metadata": {"name": key.name, **place}, "spec": spec}
+        repository, manifest = _described(key, release)
+        applied = request.on_talos.get(ObjectKey.of(manifest))
+        if applied is None:
+            yield from (repository, manifest) if release.can_follow_git and taken.isdisjoint((key, ObjectKey.of(manifest))) else ()
+        elif release.installation.is_plain and _is_in_the_folder(applied) and not looks_secret(applied["spec"]):
+            edited = {field: value for field, value in applied["spec"].items() if field != "suspend"}  # as the owner has it in Git by now
+            yield from (repository, {**manifest, "spec": edited})
+
+
+def _described(key: ObjectKey, release: InstalledRelease) -> tuple[Object, Object]:
+    """A HelmRepository and a HelmRelease. The second states Flux' default strategy, so that it is the same once Talos has it."""
+    url, name = release.installation.repository_and_chart
+    source, place = {"kind": "HelmRepository", "name": f"{key.name}-for-talos"}, {"namespace": key.namespace}
+    repository = {"interval": "1h", "url": url, **({"type": "oci"} if url.startswith("oci://") else {})}
+    chart = {"chart": name, "version": release.version, "reconcileStrategy": "ChartVersion", "sourceRef": source}
+    spec = {"interval": "1h", "chart": {"spec": chart}, "values": release.values}
+    return (
+        {"apiVersion": _SOURCE_API, "kind": source["kind"], "metadata": {"name": source["name"], **place}, "spec": repository},
+        {"apiVersion": _RELEASE_API, "kind": RELEASE, "metadata": {"name": key.name, **place}, "spec": spec},
+    )
 
 
 def releases_of_the_owner(on_talos: ClusterObjects) -> Iterator[ObjectKey]:

@@ -191,10 +191,16 @@ def _is_only_of_flux(key: ObjectKey, context: Context) -> bool:
     return found is None or any((metadata.get("namespace") or "", metadata["name"]) == (key.namespace, key.name) for metadata in foreign)
 
 
-def loose_ends(on_talos: ClusterObjects) -> Iterator[tuple[str, str]]:
+def not_in_git(on_talos: ClusterObjects) -> set[ObjectKey]:
+    """An object keeps the label of its Kustomization when its file is deleted, so only the inventory counts."""
     from_git = {key for manifest in on_talos.list(KUSTOMIZATION) for key in applied_by(manifest)}
+    return {key for key in on_talos if key.kind in (*FOLDER_KINDS, "HelmRepository")} - from_git
+
+
+def loose_ends(on_talos: ClusterObjects) -> Iterator[tuple[str, str]]:
+    only_here = not_in_git(on_talos)
     for key, manifest in on_talos.items():
         if value_at(manifest, SUSPEND):
             yield f"suspended {key.kind}", key.name
-        if key not in from_git:
+        if key in only_here:
             yield f"{key.kind} that does not come from Git", key.name

@@ -1,0 +1,16 @@
+"""Renders the Markdown pages that `migrate` writes for the owner."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from jinja2 import Environment, StrictUndefined
+
+
+def render(template: Path, filters: Mapping[str, Callable[..., str]], **values: object) -> str:
+    """Each template also has the filter `quoted`, for the words of its commands."""
+    environment = Environment(undefined=StrictUndefined, trim_blocks=True, keep_trailing_newline=True)  # noqa: S701 (the page is Markdown)
+    environment.filters |= {"quoted": shlex.quote, **filters}
+    return environment.from_string(template.read_text(encoding="utf-8")).render(values)

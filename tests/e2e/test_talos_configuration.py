@@ -209,6 +209,12 @@ def test_written_files_give_the_configuration_of_each_machine(operator, version)
         assert "is valid" in follow(folder, os.environ, "Add a machine", heading, blanks=blanks)
         new = (operator.credentials / "node-123.yaml").read_text()
         assert ("192.168.0.100" in new, "own.lan" in new, UUID in new, "<" in new) == (has_address, False, False, False)
+        assert (operator.credentials / "node-123.yaml").stat().st_mode & 0o077 == 0
+        (folder / "nodes/123.yaml").write_text("edited: true\n")
+        with pytest.raises(AssertionError, match="exist"):
+            follow(folder, os.environ, "Add a machine", heading, blanks=blanks)
+        assert (folder / "nodes/123.yaml").read_text() == "edited: true\n"
+        (folder / "nodes/123.yaml").unlink()
 
     follow(folder, os.environ, "Upgrade Talos", "Upgrade Kubernetes", blanks={"--nodes": "--help --nodes"})  # talosctl knows each option
     described = json.loads(run(["talosctl", "config", "info", "--output=json", "--talosconfig", operator.credentials / "talosconfig"], 60).stdout)

@@ -77,7 +77,7 @@ def rebuild_of(
         root=root,
         needs=needs,
         platform=platform,
-        commands=" &&\n".join(map(for_the_shell, platform.commands)),
+        commands="\n".join(map(for_the_shell, platform.commands)),
         saved={key: _stage_of(key, engine) for key in saved},
         has_custom_dns=CUSTOM_DNS in saved,
         addresses=contents.addresses_of_services(),

@@ -34,8 +34,7 @@ class Platform:
         self._addresses = list(contents.addresses())
         self.commands: list[Words] = []
         self.files: dict[str, str] = {ADDRESSES: text_of(self._addresses)} if self._addresses else {}
-        self.values_to_save: list[ObjectKey] = []  # releases
-        self.stopped: list[str] = []  # releases whose saved values have 0 replicas
+        self.values_to_save: dict[ObjectKey, InstalledRelease] = {}
         self.other_tasks: dict[str, None] = {}  # their commands cannot be repeated, or not be shown
         for task, words in commands_for_talos(tasks):
             if (installation := helm.installation(words)) is not None:
@@ -56,18 +55,16 @@ class Platform:
         is_needed_first = key.namespace == self._engine or key.name == "cilium"
         if not is_needed_first and any(map(self._contents.comes_from_git, (key, release.installation.origin))):
             return
-        if installation != release.installation:
-            if installation.chart != release.installation.chart:  # such as an operator, before the chart that has its custom resources too
-                self._add(task, installation.words)
+        if installation.chart != release.installation.chart:  # such as an operator, before the chart that has its custom resources too
+            self._add(task, installation.words)
             return
         file = values_file(key)
         if release.values is None:
-            self.values_to_save.append(key)
-            self.stopped += [key.name] if release.stops_pods else []
+            self.values_to_save[key] = release
             file = f"{{saved}}/{file}"
         else:
             self.files[file] = document(release.values)
-        self._add(task, installation.again(release.version, file))
+        self._add(task, release.installation.again(release.version, file))  # its last form, at its first place
 
     def _add_manifests(self, task: Task, words: Words) -> None:
         """Namespaces and addresses are written as Talos has them now. Any other file beside the plan is copied, unless it looks secret."""

@@ -129,7 +129,8 @@ def test_home_with_flux_is_rebuilt(tmp_path, installed, site, end_of_home):
     file = "clusters/talos/helmrelease/kube-system/cilium.yaml"
     home.git.commit({file: home.git.files[file].replace("7445", "7446")})
     wait_for("the owner's change of Cilium", lambda: values_of_cilium(home.target)["k8sServicePort"] == 7446)
-    assert (home.json("git")["removed"], "7446" in (home.folder / "git" / file).read_text()) == ([], True)
+    outdated_values = "clusters/talos/rebuild/values/kube-system.cilium.yaml"  # the page now saves those that run
+    assert (home.json("git")["removed"], "7446" in (home.folder / "git" / file).read_text()) == ([outdated_values], True)
     page = finish(home)
     secrets = ["Secret cert-manager/acme-account", "Secret flux-system/flux-system", "Secret flux-system/sops-age"]
     assert page["needs"]["objects"] == ["Kustomization flux-system/blog", *secrets]

@@ -7,11 +7,7 @@ each copy. The public half of that key is kept as private as a secret: whoever l
 from __future__ import annotations
 
 import hashlib
-import hmac
 import json
-import re
-from base64 import b64decode, b64encode
-from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from functools import cache
 from pathlib import Path
@@ -19,20 +15,15 @@ from typing import Any, Final
 from unicodedata import normalize
 
 import pyrage
-from cryptography.exceptions import InvalidTag
-from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
-from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
 from portkey_migrate.core.errors import CopyRefused, Usage
 from portkey_migrate.core.text import shell_word
-from portkey_migrate.journal import state_files
+from portkey_migrate.journal import age_passphrase, state_files
 
 KEY_FILE: Final = "journal-key.json"  # in the folder of the credentials
 SHORTEST_PASSPHRASE: Final = 12  # characters; whoever can read Secrets can try passphrases without limit
 _UNOPENED: Final = "the copy of the journal {} cannot be opened"
 _ROUNDS: Final = 100_000  # restic runs scrypt on the result
-#: Of a file with a passphrase, up to the work factor 22, which needs 4 GiB.
-_HEADER: Final = re.compile(rb".{21}\n-> scrypt (?P<salt>[A-Za-z0-9+/]{22}) (?P<work>[1-9]|1\d|2[0-2])\n(?P<key>[A-Za-z0-9+/]{43})\n--- .{43}\n")
 
 
 @dataclass(frozen=True)
@@ -119,26 +110,5 @@ def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> b
 
 @cache
 def _open(encrypted: bytes, passphrase: str) -> bytes:
-    """Age times scrypt, and refuses a good file on a slow or busy computer. So scrypt runs here, and age gets the least work factor."""
-    with suppress(ValueError):
-        encrypted = b64decode(encrypted.split(b"-----")[2]) if encrypted.startswith(b"-----BEGIN AGE ENCRYPTED FILE-----") else encrypted
-    if header := _HEADER.match(encrypted):
-        salt, work, wrapped = b64decode(header["salt"] + b"=="), int(header["work"]), b64decode(header["key"] + b"=")
-        for spelling in spellings(passphrase):
-            with suppress(InvalidTag):
-                file_key = _cipher(spelling, salt, work).decrypt(bytes(12), wrapped, None)
-                if hmac.compare_digest(header[0], _header(salt, work, wrapped, file_key)):
-                    cheap = _header(salt, 1, _cipher(spelling, salt, 1).encrypt(bytes(12), file_key, None), file_key)
-                    return bytes(pyrage.passphrase.decrypt(cheap + encrypted[header.end() :], spelling))
-        raise pyrage.DecryptError("Decryption failed")
-    return bytes(pyrage.passphrase.decrypt(encrypted, spellings(passphrase)[0]))  # age says what is wrong with it
-
-
-def _cipher(passphrase: str, salt: bytes, work: int) -> ChaCha20Poly1305:
-    return ChaCha20Poly1305(Scrypt(b"age-encryption.org/v1/scrypt" + salt, length=32, n=2**work, r=8, p=1).derive(passphrase.encode()))
-
-
-def _header(salt: bytes, work: int, wrapped: bytes, file_key: bytes) -> bytes:
-    text = b"age-encryption.org/v1\n-> scrypt %b %d\n%b\n---" % (b64encode(salt).rstrip(b"="), work, b64encode(wrapped).rstrip(b"="))
-    key = hmac.digest(hmac.digest(b"", file_key, "sha256"), b"header\x01", "sha256")  # HKDF for one block
-    return b"%b %b\n" % (text, b64encode(hmac.digest(key, text, "sha256")).rstrip(b"="))
+    """The result is cached, because a restore opens the same key several times, and scrypt takes a second."""
+    return age_passphrase.decrypt(encrypted, spellings(passphrase))

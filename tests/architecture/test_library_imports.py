@@ -19,7 +19,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "click": ("commands/cli/",),
     "cronsim": ("apps/storage/volsync.py", "lab/controllers/jobs.py"),
     "cryptography": (
-        "journal/encryption.py",
+        "journal/age_passphrase.py",
         "systems/kube/certificates.py",
         "systems/local/certificate_details.py",
         "systems/talos/client_files.py",
@@ -31,7 +31,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     "psutil": ("journal/file.py", "commands/session/commands.py"),
     "pydantic": ("core/plan/", "core/model/stored_values.py"),
     "pydantic_core": ("core/model/stored_values.py",),
-    "pyrage": ("journal/encryption.py",),
+    "pyrage": ("journal/age_passphrase.py", "journal/encryption.py"),
     "requests": ("systems/proxmox/",),
     "rich": ("commands/report/", "commands/cli/live_lines.py"),
     "segno": ("commands/web/",),

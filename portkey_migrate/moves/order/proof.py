@@ -13,6 +13,7 @@ from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.model import PhaseItem
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.plan.rules import ORDER_WORKS
+from portkey_migrate.core.soaks import SoakClock
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
@@ -52,7 +53,7 @@ class _Walk:
 
     def __post_init__(self) -> None:
         self._plan, self._room, self._done = self.needs.plan, Room.at_first(self.needs), set[tuple[str, str]]()
-        self._now, self._soak_ends, self._control_planes = 0.0, dict[str, float](), dict[str, float]()
+        self._clock, self._control_planes = SoakClock(), dict[str, float]()
         # An app that no phase commits is left to its operator.
         items = (item for phase in self._plan.phases for row in phase.items for item in row)
         ahead = {item.subject for item in items if _includes(item, "committed") and not self.reached_before(item.subject, "committed")}
@@ -71,8 +72,10 @@ class _Walk:
                             return block(what, obstacle.ways_out(self._plan), cluster="both")
                         accepted = accepted or f"{phase.id} accepts that {what}"
                     self._done.add((item.subject, item.to))
-                self._now = max([self._now, *(self._soak_ends.get(item.subject, 0.0) for item in row if _includes(item, "committed"))])
-            self._now += phase.soak
+                for item in row:
+                    if _includes(item, "committed"):
+                        self._clock.wait_for(item.subject)
+            self._clock.now += phase.soak
         if doubts := "; ".join(filter(None, (accepted, self._never_committed(), self._two_control_planes()))):
             return warn(doubts, cluster="both")
         return ok("both clusters have room at each point of the plan", cluster="both")
@@ -90,14 +93,14 @@ class _Walk:
         if kind == "app":
             {"prepared": self._room.prepare, "started": self._room.move, "committed": self._room.commit}[item.to](name)
             if item.to == "started":
-                self._soak_ends.setdefault(item.subject, self._now + self._plan.apps[name].soak)
+                self._clock.begin(item.subject, self._plan.apps[name].soak)
         elif kind == "node":
             self._convert(name, item.to)
 
     def _convert(self, machine: str, state: str) -> None:
         node, room = self._plan.nodes[machine], self._room
         if is_control_plane := node.becomes == "controlplane":
-            self._control_planes.setdefault(machine, self._now)
+            self._control_planes.setdefault(machine, self._clock.now)
         if state == "joined":
             room.join(machine, is_control_plane=is_control_plane)
             if not self._control_planes and not self.needs.joined:

@@ -54,6 +54,11 @@ class AssignedApp:
         return tuple(dict.fromkeys(key.namespace for key in self.workloads))
 
     @property
+    def comes_from_git(self) -> bool:
+        """Whether Flux or Argo CD deploys the app. A HelmChart of K3s does not count."""
+        return not all(key.kind.startswith("HelmChart") for key in self.deployed_by)
+
+    @property
     def claims(self) -> tuple[ObjectKey, ...]:
         return self.of_kind(CLAIM)
 

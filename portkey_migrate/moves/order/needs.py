@@ -172,8 +172,7 @@ class Needs:
 
     def can_rename(self, app: str) -> bool:
         """An app from GitOps keeps the names of nodes that Git has."""
-        deployers = self.assignment.apps[app].deployed_by if self.plan.target.products.get("gitops") != "none" else ()
-        return all(key.kind.startswith("HelmChart") for key in deployers)
+        return self.plan.target.products.get("gitops") == "none" or not self.assignment.apps[app].comes_from_git
 
     def _for_talos(self, app: str, workload: ObjectKey, pod: Object) -> Object:
         """A Pod as Talos gets it. Each running Pod has a `nodeName`, so only that of its template binds it to a machine."""

@@ -1,4 +1,4 @@
-"""Runs a command that only reads in a container of an app on K3s."""
+"""Builds and runs `kubectl exec`, for the checks that look into the containers of an app."""
 
 from __future__ import annotations
 
@@ -13,7 +13,16 @@ from portkey_migrate.systems.kube import kube_of
 _TIMEOUT = 20.0  # seconds
 
 
+def kubectl_in(context: Context, side: str, namespace: str) -> list[str]:
+    """The first words of a kubectl command for a namespace."""
+    return [*shlex.split(kube_of(context, side).kubectl()), "-n", namespace]
+
+
+def exec_in(context: Context, side: str, pod: Mapping[str, Any], container: str) -> list[str]:
+    """The first words of a command that runs in a container."""
+    return [*kubectl_in(context, side, pod["metadata"]["namespace"]), "exec", pod["metadata"]["name"], "-c", container, "--"]
+
+
 def run_in(context: Context, pod: Mapping[str, Any], container: str, *command: str) -> CommandResult:
-    """It fails if the image lacks the program, or the role `create pods/exec`."""
-    place = ["-n", pod["metadata"]["namespace"], pod["metadata"]["name"], "-c", container]
-    return context.run([*shlex.split(kube_of(context, "source").kubectl()), "exec", *place, "--", *command], _TIMEOUT)
+    """Runs a command that only reads, on K3s. It fails if the image lacks the program, or the role lacks `create pods/exec`."""
+    return context.run([*exec_in(context, "source", pod, container), *command], _TIMEOUT)

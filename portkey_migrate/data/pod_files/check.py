@@ -10,6 +10,7 @@ from posixpath import basename, dirname
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.pods import apps_of_pod, is_unassigned
+from portkey_migrate.apps.workloads.in_containers import kubectl_in
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
@@ -189,9 +190,10 @@ def _save_commands(context: Context, finding: Finding) -> Iterator[str]:
         helper = f"save-{volume[:50]}-{len(container.pod['spec'].get('ephemeralContainers') or ())}"
         settings = {"volumeMounts": [{"name": volume, "mountPath": path}], "securityContext": container.spec.get("securityContext") or {}}
         options = ["-c", helper, "--profile=baseline", f"--image={helper_image(context, STORAGE_TEST)}", "--custom=/dev/stdin"]
-        debug = container.kubectl(context, "debug", container.pod_name, *options, "--", "sleep", "86400")
+        kubectl = kubectl_in(context, container.side, container.namespace)
+        debug = [*kubectl, "debug", container.pod_name, *options, "--", "sleep", "86400"]
         yield f"{shell_line(['echo', json.dumps(settings)])} | {shell_line(debug)}"
         runs = f'--for=jsonpath={{.status.ephemeralContainerStatuses[?(@.name=="{helper}")].state.running}}'
-        yield shell_line(container.kubectl(context, "wait", f"pod/{container.pod_name}", runs, "--timeout=5m"))
+        yield shell_line([*kubectl, "wait", f"pod/{container.pod_name}", runs, "--timeout=5m"])
     content = [dirname(path), f"./{basename(path)}"] if any(file.path == path for file in container.files) else [path, "."]
     yield f"{shell_line([*container.in_container(context, helper), 'tar', '-cf', '-', '-C', *content])} > ~/{name}.tar"

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from importlib.resources import files
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.workloads.in_containers import exec_in
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.databases.servers import problem_in
-from portkey_migrate.systems.kube import kube_of
 
 EMPTY_DIR, IMAGE_VOLUME, OWN_FILES = "emptyDir", "volume of the image", "container's own files"
 _TIMEOUT = 60.0  # seconds
@@ -65,12 +64,9 @@ class Container:
         start_up = _seconds(ready[0].get("lastTransitionTime")) - self.started if ready else 0
         self._end_of_start = self.started + _SHORTEST_START + min(max(start_up, 0), _LONGEST_START)
 
-    def kubectl(self, context: Context, *words: str) -> list[str]:
-        return [*shlex.split(kube_of(context, self.side).kubectl()), "-n", self.namespace, *words]
-
     def in_container(self, context: Context, other: str = "") -> list[str]:
         """How a command begins that runs in this container, or in another one of its Pod."""
-        return self.kubectl(context, "exec", self.pod_name, "-c", other or self.spec["name"], "--")
+        return exec_in(context, self.side, self.pod, other or self.spec["name"])
 
     def mount_of(self, path: str) -> Mount:
         while path not in self.mounts:

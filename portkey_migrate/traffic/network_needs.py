@@ -16,6 +16,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.workloads import containers_of
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
@@ -60,11 +61,7 @@ def _callers(services: Sequence[ObjectKey], assigned: AssignedApp, by_service: M
 
 
 def _callers_by_service(assignment: Assignment) -> dict[ObjectKey, list[ObjectKey]]:
-    callers: dict[ObjectKey, list[ObjectKey]] = {}
-    for workload in assignment.index.workloads:
-        for service in assignment.calls_of(workload):
-            callers.setdefault(service, []).append(workload)
-    return callers
+    return grouped((service, workload) for workload in assignment.index.workloads for service in assignment.calls_of(workload))
 
 
 def _settings(assigned: AssignedApp, assignment: Assignment) -> Iterator[str]:

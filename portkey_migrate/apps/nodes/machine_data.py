@@ -21,6 +21,7 @@ from portkey_migrate.core.cluster.context import is_node_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.selectors import node_labels, selects_node
 from portkey_migrate.core.cluster.workloads import node_folders
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Plan, value_at
 
 Object = Mapping[str, Any]
@@ -193,10 +194,7 @@ class MachineData:
     def _read_owners(self, side: str) -> Iterator[_PodOwner]:
         pods = [pod for pod in self.cluster.list(side, "Pod") if not pod["metadata"]["name"].startswith(OF_LOCAL_PATH) and not is_copy_pod(pod)]
         owned: set[int] = set()
-        by_creator: dict[tuple[str, str, str], list[Object]] = {}
-        for pod in pods:
-            for creator in _creators(pod):
-                by_creator.setdefault((pod["metadata"]["namespace"], *creator), []).append(pod)
+        by_creator = grouped(((pod["metadata"]["namespace"], *creator), pod) for pod in pods for creator in _creators(pod))
         for kind, path in TEMPLATES.items():
             for workload in self.cluster.list(side, kind):
                 namespace, name = workload["metadata"]["namespace"], workload["metadata"]["name"]

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import duration
 
 
@@ -73,7 +74,5 @@ class Ending(NamedTuple):
 
 def _grouped(several: Sequence[Listed]) -> list[Block]:
     """One line for all that have the same place and kind."""
-    names: dict[tuple[str, str], list[str]] = {}
-    for listed in several:
-        names.setdefault((listed.place, listed.what), []).append(listed.name)
+    names = grouped(((listed.place, listed.what), listed.name) for listed in several)
     return [Line(f"{place}, {what}: {', '.join(of_group)}", indent=4, prefix="- ") for (place, what), of_group in names.items()]

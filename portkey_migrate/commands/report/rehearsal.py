@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Lines, Table
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import duration, listed, shell_word
 
 _EXITS = {"clean": 0, "blocked": 3}
@@ -82,9 +83,7 @@ class Rehearsal(NamedTuple):
                 Line("The simulation shows your home as `migrate init` saw it, but simpler:"),
                 *(Line(one, prefix="  ") for one in result["simplified"]),
             ]
-        reasons: dict[str, list[str]] = {}
-        for name, why in (result.get("not_simulated") or {}).items():
-            reasons.setdefault(why, []).append(words.arguments(name))
+        reasons = grouped((why, words.arguments(name)) for name, why in (result.get("not_simulated") or {}).items())
         out += [Line(f"Not simulated: {', '.join(names)} ({why})") for why, names in reasons.items()]
         took = f"{lab_time} of lab time in {real_time}, {result.get('api_calls', 0)} API calls"
         out += [Line(), Line(took)]

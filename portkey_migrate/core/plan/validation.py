@@ -6,6 +6,7 @@ import typing
 from types import UnionType
 from typing import Annotated, Any, TypeVar, Union
 
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.plan.document import KEY, Document, Loc, Undecided
 from portkey_migrate.core.plan.entries import Entry, RemovedItem
 from portkey_migrate.core.plan.faults import Fault, describe, did_you_mean
@@ -75,9 +76,7 @@ def _part_to_remove(loc: Loc, kind: str) -> tuple[str | int, ...]:
 
 def _without(value: Any, places: list[tuple[str | int, ...]]) -> Any:
     """A copy without the parts at `places`. The other items of a list keep their index."""
-    inner: dict[Any, list[tuple[str | int, ...]]] = {}
-    for place in places:
-        inner.setdefault(place[0], []).append(place[1:])
+    inner = grouped((place[0], place[1:]) for place in places)
     if isinstance(value, list):
         return [one if n not in inner else RemovedItem() if () in inner[n] else _without(one, inner[n]) for n, one in enumerate(value)]
     # The place of an error in a union continues with the type that was tried, so it can go deeper than the value.

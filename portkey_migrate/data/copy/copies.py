@@ -24,6 +24,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
 from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, System
@@ -140,9 +141,7 @@ class Copies(HelperPods):
         copy = Pass.of(change.ref)
         kubectl = {side: [*shlex.split(self.kube(side).kubectl()), "--namespace", copy.namespace] for side in OTHER_SIDE}
         if change.after is None:
-            names: dict[tuple[str, str], list[str]] = {}
-            for ref in copy.helpers(change.ref.kind):
-                names.setdefault((ref.system, ref.kind.lower()), []).append(ref.name)
+            names = grouped(((ref.system, ref.kind.lower()), ref.name) for ref in copy.helpers(change.ref.kind))
             return [[*kubectl[side], "delete", kind, *of_kind, "--ignore-not-found"] for (side, kind), of_kind in names.items()]
         image, has_earlier_fence = change.sent_only.get("image", DEFAULT_IMAGES[COPY_IMAGE]), HAS_EARLIER_FENCE in change.sent_only
         sender, receiver = kubectl[copy.sender], kubectl[copy.receiver]

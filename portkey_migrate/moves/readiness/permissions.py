@@ -17,6 +17,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OPERATED
 from portkey_migrate.core.errors import NoTarget
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Entry, Node, Ref
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
@@ -243,9 +244,7 @@ def not_granted(context: Context, permissions: Iterable[Permission]) -> Iterator
 
 def _by_kind(permissions: Iterable[Permission]) -> list[str]:
     """One text for all verbs on a kind: `create, delete Secret in notes on the target`."""
-    verbs: dict[Permission, list[str]] = {}
-    for permission in permissions:
-        verbs.setdefault(permission._replace(verb=""), []).append(permission.verb)
+    verbs = grouped((permission._replace(verb=""), permission.verb) for permission in permissions)
     return [str(kind._replace(verb=", ".join(missing_verbs))) for kind, missing_verbs in verbs.items()]
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from portkey_migrate.core.cluster.names import LEASE
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.systems.kube import journal_secrets
 from portkey_migrate.systems.kube.catalog import kind_of
 
@@ -62,8 +63,5 @@ def _verbs(permissions: Iterable[Permission]) -> dict[tuple[str, str], set[str]]
 
 def _rules(verbs: Mapping[tuple[str, str], set[str]]) -> list[dict[str, Any]]:
     """One rule for all resources of a group with the same verbs."""
-    together: dict[tuple[str, tuple[str, ...]], list[str]] = {}
-    for (group, resource), allowed in sorted(verbs.items()):
-        if allowed:
-            together.setdefault((group, tuple(sorted(allowed))), []).append(resource)
+    together = grouped(((group, tuple(sorted(allowed))), resource) for (group, resource), allowed in sorted(verbs.items()) if allowed)
     return [{"apiGroups": [group], "resources": resources, "verbs": list(allowed)} for (group, allowed), resources in together.items()]

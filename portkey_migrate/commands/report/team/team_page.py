@@ -16,6 +16,7 @@ from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
 from portkey_migrate.commands.report.team import user_notices
 from portkey_migrate.commands.report.team.user_notices import UserNotices
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.text import duration
 from portkey_migrate.journal import outages
@@ -248,7 +249,7 @@ def build(
         report, moves, parked = status_page.nothing_begun(state_folder, plan.name if plan else "", tz), {}, frozenset[str]()
     else:
         report = status_page.build(snapshot, state_folder=state_folder, now=now, tz=tz, guard=guard)
-        moves = _by_subject(snapshot.moves)
+        moves = grouped((move.subject, move) for move in snapshot.moves)
         stopped = (move.transition for move in snapshot.open if move.transition.outcome == "parked")
         parked = frozenset(transition.subject for transition in stopped if not outages.is_commit(transition))
     has_ended = snapshot is not None and bool(snapshot.finish)
@@ -277,13 +278,6 @@ def build(
         now=now,
         tz=tz,
     )
-
-
-def _by_subject(moves: Sequence[Any]) -> dict[str, list[Any]]:
-    out: dict[str, list[Any]] = {}
-    for move in moves:
-        out.setdefault(move.subject, []).append(move)
-    return out
 
 
 def _with_planned(known: Sequence[SubjectStatus], plan: Plan, kind: str) -> list[SubjectStatus]:

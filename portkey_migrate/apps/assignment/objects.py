@@ -123,11 +123,11 @@ def has_prefix(name: str, prefix: str) -> bool:
     return name == prefix or name.startswith(f"{prefix}-")
 
 
-def prefixes(name: str) -> Iterator[str]:
+def prefixes(name: str, separator: str = "-") -> Iterator[str]:
     """A name, and then each shorter beginning of whole words."""
     while name:
         yield name
-        name = name.rpartition("-")[0]
+        name = name.rpartition(separator)[0]
 
 
 def pod_template(key: ObjectKey, manifest: Object) -> Pods | None:

@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_at
-from portkey_migrate.core.model.changes import split_path
+from portkey_migrate.core.model.changes import annotation_path, split_path
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.text import shell_line
@@ -53,15 +53,11 @@ def _servers(context: Context) -> Servers:
     return cast("Servers", context.system(SYSTEM))
 
 
-def _annotation(key: str) -> str:
-    return f"metadata.annotations.{escape_key(key)}"
-
-
 #: PostgreSQL is shut down at once, and its Pods stay.
-FENCED: Fields = {_annotation("cnpg.io/fencedInstances"): '["*"]'}
-PAUSED = _annotation("cnpg.io/reconciliationLoop")
-FOLLOWS = _annotation("portkey-migrate.io/follows")  # the key of the transition that has made it a replica
-AS_PRIMARY = _annotation("portkey-migrate.io/as-primary")  # the fields that make a replica what it was before, as JSON
+FENCED: Fields = {annotation_path("cnpg.io/fencedInstances"): '["*"]'}
+PAUSED = annotation_path("cnpg.io/reconciliationLoop")
+FOLLOWS = annotation_path("portkey-migrate.io/follows")  # the key of the transition that has made it a replica
+AS_PRIMARY = annotation_path("portkey-migrate.io/as-primary")  # the fields that make a replica what it was before, as JSON
 _NEVER = 2**30  # seconds
 _SENDER = "portkey-migrate"
 _RULES = "spec.postgresql.pg_hba"
@@ -102,7 +98,7 @@ def as_replica(cluster: Object, host: str, key: str) -> Fields:
     }
     earlier = value_at(cluster, AS_PRIMARY) or json.dumps(dict(_earlier_value(cluster, path) for path in fields))
     # It continues the archive of the other cluster on a new timeline, as after a failover.
-    keeps_archive = {_annotation("cnpg.io/skipEmptyWalArchiveCheck"): "enabled"}
+    keeps_archive = {annotation_path("cnpg.io/skipEmptyWalArchiveCheck"): "enabled"}
     return {**fields, **keeps_archive, **dict.fromkeys(FENCED), AS_PRIMARY: earlier, FOLLOWS: key, PAUSED: None}
 
 

@@ -7,10 +7,11 @@ nothing, and discovery refuses them for a volume that Talos cannot use.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from functools import cached_property
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import prefixes
 from portkey_migrate.apps.nodes.machine_data import Data, Lister, MachineData, only_node
 from portkey_migrate.apps.storage.nfs import is_smb, share_of
 from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH, MADE_BY_FIELD
@@ -79,7 +80,7 @@ class Ways:
         if not place:
             return []
         at, below = self._claims_by_folder
-        found = {*below.get(place, ()), *(claim for parent in _with_parents(place) for claim in at.get(parent, ()))}
+        found = {*below.get(place, ()), *(claim for parent in prefixes(place, "/") for claim in at.get(parent, ()))}
         return sorted(found - {_claim_of(volume)})
 
     @cached_property
@@ -99,7 +100,7 @@ class Ways:
             is_of_app = not value_at(volume, _ROOT_OF_PROVISIONER) and not value_at(volume, MADE_BY_FIELD)
             if is_of_app and value_at(volume, "status.phase") == "Bound" and (place := _place(volume)):
                 at[place].append(_claim_of(volume))
-                for parent in _with_parents(place):
+                for parent in prefixes(place, "/"):
                     below[parent].append(_claim_of(volume))
         return at, below
 
@@ -112,12 +113,6 @@ def _place(volume: Object) -> str:
     """`MACHINE:/path` of a PersistentVolume that is a folder; else ""."""
     path = local_path(volume)
     return (f"{only_node(volume)}:{path}" if path else share_of(volume)).rstrip("/")
-
-
-def _with_parents(place: str) -> Iterator[str]:
-    while place:
-        yield place
-        place = place.rpartition("/")[0]
 
 
 def _claim_of(volume: Object) -> str:

@@ -114,6 +114,10 @@ def key_prefix(lineage: str) -> str:
     return f"pm-{lineage[:4]}"
 
 
+def transition_number(key: str) -> int:
+    return int(key.rpartition("-")[2])
+
+
 def lineage_of(key: str) -> str:
     """The part of a key that identifies its journal."""
     return key.rsplit("-", 1)[0]

@@ -31,6 +31,10 @@ def escape_key(key: str) -> str:
     return key.replace(".", "\\.")
 
 
+def annotation_path(name: str) -> str:
+    return f"metadata.annotations.{escape_key(name)}"
+
+
 def value_at(nested: Any, path: str) -> Any:
     """The value at a field path, or None if any part of the path is missing."""
     for key in split_path(path):

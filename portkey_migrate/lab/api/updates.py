@@ -215,7 +215,7 @@ _METADATA = ("annotations", "finalizers", "labels", "ownerReferences")
 def with_managers(store: Store, cluster: str, request: Request, subresource: str, old: Object, new: Object) -> Object:
     """The new object with the manager of each changed field. A client cannot change this list."""
     entries = old["metadata"].get("managedFields", [])
-    if store.serves(cluster, "Kustomization") and (changed := changed_fields(old, new)):
+    if store.serves(cluster, "Kustomization") and (changed := _differences(_owned_by_clients(old), _owned_by_clients(new))):
         manager = request.query.get("fieldManager") or request.headers.get("user-agent", "unknown").partition("/")[0]
         own = {"manager": manager, "operation": "Update", **({"subresource": subresource} if subresource else {})}
         kept = [{**entry, "fieldsV1": fields} for entry in entries if (fields := _without(entry["fieldsV1"], changed))]
@@ -227,12 +227,6 @@ def with_managers(store: Store, cluster: str, request: Request, subresource: str
         entries = [*kept, {**own, "apiVersion": old["apiVersion"], "time": time, "fieldsType": "FieldsV1", "fieldsV1": changed}]
     metadata = {key: value for key, value in new["metadata"].items() if key != "managedFields"}
     return {**new, "metadata": {**metadata, **({"managedFields": entries} if entries else {})}}
-
-
-def changed_fields(old: Object, new: Object) -> Object:
-    """The fields that differ, in the notation FieldsV1. A list is one field."""
-    out = _differences(_owned_by_clients(old), _owned_by_clients(new))
-    return out if isinstance(out, dict) else {}
 
 
 def field_paths(fields: Object, front: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -251,7 +245,7 @@ def _owned_by_clients(obj: Object) -> Object:
 
 
 def _differences(old: Any, new: Any) -> Object | None:
-    """None if both are equal."""
+    """The fields that differ, in the notation FieldsV1. A list is one field. None if both are equal."""
     if old == new:
         return None
     if not isinstance(new, dict) or not isinstance(old, dict):

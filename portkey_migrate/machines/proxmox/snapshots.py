@@ -11,7 +11,7 @@ from typing import Any
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import lineage_of, own_snapshots
+from portkey_migrate.core.cluster.names import lineage_of, own_snapshots, transition_number
 from portkey_migrate.core.errors import Blocked, Usage
 from portkey_migrate.core.items import Item, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
@@ -69,10 +69,10 @@ class DropOldSnapshot(Step):
         older = [
             name
             for name in own_snapshots(names)
-            if lineage_of(name) == lineage_of(context.key) and _transition_number(name) < _transition_number(context.key)
+            if lineage_of(name) == lineage_of(context.key) and transition_number(name) < transition_number(context.key)
         ]
         # Without an older snapshot, a name that does not exist: then there is nothing to delete.
-        return Ref(SYSTEM, KIND, str(self.vm), min(older, key=_transition_number) if older else f"{context.key}-none")
+        return Ref(SYSTEM, KIND, str(self.vm), min(older, key=transition_number) if older else f"{context.key}-none")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
@@ -97,10 +97,6 @@ def _task_result(change: Change, context: Context) -> CheckResult:
     if exit_status and not is_success(exit_status) and not any(own in exit_status for own in _OWN_REQUEST_ERRORS):
         return block(f"VM {vm}: {exit_status}", f"qm listsnapshot {shell_word(vm)}", vm=vm, exitstatus=exit_status)
     return not_yet(f"VM {vm}: snapshot {name} {'still exists' if change.after is None else 'does not exist yet'}", watch=watch, waits_for=ends, vm=vm)
-
-
-def _transition_number(key: str) -> int:
-    return int(key.rsplit("-", 1)[1])
 
 
 # ---- checks ----

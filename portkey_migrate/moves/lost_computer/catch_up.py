@@ -21,7 +21,7 @@ from portkey_migrate.apps.fence import close_fence, open_fence
 from portkey_migrate.apps.nodes.node_liveness import app_pods
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name
+from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name, transition_number
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL
 from portkey_migrate.core.errors import NotRestored, NotServed, Unreachable
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Ref, Side
@@ -219,10 +219,10 @@ class CatchUp:
 
     def _with_true_key(self, expected: Expected, observed: Observation) -> Expected:
         """The forecast has guessed the key of a later transition. Moves in parallel make it another one, which the object has."""
-        if self._forecast is None or _id_of(expected.key) <= self._forecast.after or expected.key not in text(expected.change.after):
+        if self._forecast is None or transition_number(expected.key) <= self._forecast.after or expected.key not in text(expected.change.after):
             return expected
         keys = re.findall(rf"{key_prefix(self._journal.lineage)}-[0-9]+", text(observed.fields([*(expected.change.after or {})])))
-        return expected.with_key(keys[0]) if keys and _id_of(keys[0]) > self._forecast.after else expected
+        return expected.with_key(keys[0]) if keys and transition_number(keys[0]) > self._forecast.after else expected
 
     def _has_undone_step(self) -> bool:
         sent = [(str(row.item.get("effect", "")), row.change) for row in self._known if row.done_at is not None]
@@ -441,7 +441,3 @@ class CatchUp:
         for move in self._journal.transitions(self.id_):
             if move.down_from and not move.down_to:
                 self._journal.record_outage_end(move.id, self._context.now())
-
-
-def _id_of(key: str) -> int:
-    return int(key.rpartition("-")[2])

@@ -23,6 +23,7 @@ from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.stored_recipes import row_names
+from portkey_migrate.systems.helm import merged
 
 # ---- the forecast ----
 # It only reads, while the objects still have their original values.
@@ -108,14 +109,8 @@ def _expected(step: Step, context: Context, earlier: Mapping[Ref, list[Change]])
 def _after(observed: Observation, changes: list[Change]) -> Observation:
     """The object as earlier steps will leave it."""
     for change in changes if observed.object is not None else ():
-        observed = replace(observed, object=_merged(observed.object, unflatten(change.after or {})))
+        observed = replace(observed, object=merged(observed.object or {}, unflatten(change.after or {})))
     return observed
-
-
-def _merged(old: Any, patch: Any) -> Any:
-    if isinstance(old, Mapping) and isinstance(patch, Mapping):
-        return {**old, **{key: _merged(old.get(key), value) for key, value in patch.items()}}
-    return patch
 
 
 # ---- when a copy is stored ----

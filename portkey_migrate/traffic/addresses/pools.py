@@ -14,8 +14,8 @@ from portkey_migrate.apps.network.route_addresses import published_addresses, re
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.model import App, Fields, OpenPort, escape_key, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model import App, Fields, OpenPort, value_at
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import TCP
 
 Manifest = Mapping[str, Any]
@@ -31,10 +31,6 @@ class LoadBalancer(NamedTuple):
     shares: tuple[str, ...]  # Services with the same value can have the same address
     names_pool: tuple[str, ...] = ()  # asks for any address of a pool
     advertisement_kinds: tuple[str, ...] = ()  # it announces only the pools that such an object selects
-
-
-def annotation_path(name: str) -> str:
-    return f"metadata.annotations.{escape_key(name)}"
 
 
 def _of_metallb(name: str) -> tuple[str, ...]:

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, OpenPort, Ref, Side, flatten, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import Step, inventory_of
@@ -30,7 +31,7 @@ _OF_LOAD_BALANCERS = (
     _CLASS,
     "spec.allocateLoadBalancerNodePorts",
     "spec.loadBalancerSourceRanges",
-    pools.annotation_path("service.beta.kubernetes.io/load-balancer-source-ranges"),
+    annotation_path("service.beta.kubernetes.io/load-balancer-source-ranges"),
 )
 #: They decide whom the address admits, and whether the Pods see the address of a client.
 KEPT_WITH_THE_ADDRESS = (*_OF_LOAD_BALANCERS, _POLICY)
@@ -162,7 +163,7 @@ class TakeServiceAddress(_OfAddress):
         kept = {path: value for path, value in earlier.items() if path in DNS_TARGETS or (path in KEPT_WITH_THE_ADDRESS and value is not None)}
         if self.k3s_has_ended or product != pools.product_of(context, "source", self.address):  # the class of a load balancer cannot be changed
             kept.pop(_CLASS, None)
-        shared = {pools.annotation_path(product.shares[0]): self.address} if len(sharing) > 1 else {}
+        shared = {annotation_path(product.shares[0]): self.address} if len(sharing) > 1 else {}
         shared = pools.annotations_named(original, product.shares) or shared
         return {_TYPE: _LOAD_BALANCER, **kept, **shared, **pools.request_for(self.address, original, product)}
 

@@ -10,6 +10,7 @@ import sys
 import zipfile
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -26,11 +27,12 @@ from portkey_migrate.commands.report.init import InitPage
 from portkey_migrate.commands.session import inspect
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.core import soaks
 from portkey_migrate.core.errors import Usage, WrongCluster
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from portkey_migrate.systems.settings import KubeContext, Settings, load_settings
-from tests.support.homes import home_with_objects, load, write
+from tests.support.homes import answer, home_with_objects, load, write
 from tests.support.lab_operator import canary, lab_operator
 from tests.support.manifests import manifest, workload
 
@@ -58,6 +60,16 @@ def test_plan_is_written_without_changing_the_clusters(tmp_path: Path) -> None:
         secret = canary("attic")
         assert not operator.leaks(secret)
         assert not any(secret in text for text in written.values())
+
+
+@pytest.mark.world("fork", "subprocess", "sleep")
+def test_duration_is_that_of_the_written_plan(tmp_path: Path) -> None:
+    """`init` counts its waves, because a plan with open questions cannot be loaded."""
+    (folder := tmp_path / "home").mkdir()
+    with lab_operator(tmp_path, "attic", folder) as operator:
+        announced = json.loads(operator.run_command("init", "-o", "json").out)["durationSeconds"]
+    answer(folder)
+    assert 0 < announced == soaks.seconds_left(soaks.timeline(load(folder)), {}, datetime.fromtimestamp(0, UTC))
 
 
 @pytest.mark.world("fork", "subprocess", "sleep")

@@ -36,7 +36,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
 
@@ -141,7 +141,7 @@ class LabelFence(Fence):
 
     kind = "label-fence"
     verbs = ("get", "patch")
-    undoes_any_value = True  # somebody may have removed the label, which closes the fence
+    on_rollback = OnRollback.UNDO_ANY_VALUE  # somebody may have removed the label, which closes the fence
 
     @property
     def _switch(self) -> str:

@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
-from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import shell_word
 
 # ---- which images run ----
@@ -90,7 +90,7 @@ class PinImages(TargetWorkloadStep):
 
     kind = "pin-images"
     #: A rollback deletes the workload, or leaves it prepared.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs: ClassVar[tuple[str, ...]] = ("get", "annotate")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:

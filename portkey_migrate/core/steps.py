@@ -1,4 +1,4 @@
-"""Steps: each one changes one object.
+"""Steps: each one changes one object. A recipe lists them, and `moves/engine/sender.py` calls their methods. CONTRIBUTING.md adds one.
 
 A step defines the object, the wanted values, and how to verify the result. It does not wait or write to the journal, and it is the same in a
 move and in a rollback. It is a dataclass whose fields can be stored as JSON, so the engine can create it again from a row of the journal.
@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
+from enum import Enum, auto
 from operator import attrgetter
 from typing import Any, ClassVar, NamedTuple, dataclass_transform
 
@@ -38,33 +39,73 @@ class LogExcerpt(NamedTuple):
     command: str = ""  # shows the log, if `migrate` may not read it
 
 
+class OnRollback(Enum):
+    """What a rollback does about a step. Those that undo it differ in what happens if somebody else has changed the object since."""
+
+    UNDO = auto()  # after a change by others, the rollback stops for the operator
+    UNDO_UNLESS_CHANGED = auto()  # after a change by others, the object stays as it is, and the rollback goes on
+    UNDO_ANY_VALUE = auto()  # a value of others is replaced. If the object was deleted, the rollback stops
+    UNDO_UNLESS_DELETED = auto()  # a value of others is replaced. If the object was deleted, the rollback goes on
+    REMOVE_HELPER = auto()  # the call also creates another object. `rollback` deletes that one, when no late request can create it any more
+    NOTHING = auto()  # the rollback passes over it
+    STAYS = auto()  # the rollback leaves its result in place, and says so. A repeated move finds it done
+    IMPOSSIBLE = auto()  # for example an erased disk: after its first attempt the subject can only continue
+
+    @property
+    def has_undo(self) -> bool:
+        return self not in (OnRollback.NOTHING, OnRollback.STAYS, OnRollback.IMPOSSIBLE)
+
+
+class Retry(Enum):
+    """How a step is sent again. The engine always reads the object first."""
+
+    AS_RECORDED = auto()  # the same change, if the object still has its old values
+    RENEWED = auto()  # like AS_RECORDED, but `sent_only` is computed again, so that it follows the plan and the nodes
+    AND_OUTWAIT = auto()  # like AS_RECORDED, and then it waits until no late request can create the object, which a later step deletes
+    AFTER_ANY_FAILURE = auto()  # whatever the object shows, because a failed attempt may have done a part that cannot be seen
+    IN_PARTS = auto()  # one call does only a part, for example evicts one Pod, so it is sent until the object has the wanted values
+    IN_PARTS_WITH_PAUSES = auto()  # like IN_PARTS, with a pause after a conflict, which means that something else has to happen first
+
+    @property
+    def is_in_parts(self) -> bool:
+        return self in (Retry.IN_PARTS, Retry.IN_PARTS_WITH_PAUSES)
+
+
+class Sharing(Enum):
+    """Who else changes the object of a step. Parallel moves take turns at an object that several apps change."""
+
+    NONE = auto()
+    IN_TURNS = auto()  # each of several apps makes and undoes a change of its own
+    WITH_APPS = auto()  # several apps need the same change: the first one makes it, the last one undoes it (`moves/engine/shared_steps.py`)
+    WITH_CONTROLLERS = auto()  # controllers set its fields too, so the step and its undo replace whatever value they find
+    WITH_APPS_AND_CONTROLLERS = auto()
+
+    @property
+    def is_with_apps(self) -> bool:
+        return self in (Sharing.WITH_APPS, Sharing.WITH_APPS_AND_CONTROLLERS)
+
+
+class PodStart(Enum):
+    """The part that a step has in starting or ending the Pods of an app (`moves/engine/batches.py`)."""
+
+    NONE = auto()
+    AWAITED = auto()  # Pods may have to start or to end, which can take longer than `timeout`
+    TOGETHER = auto()  # like AWAITED, and it starts its Pods without waiting for those of the steps directly before it
+    ENDS_WAITING = auto()  # after a start, it takes a relay out of the app's Services. It is sent earlier if that start is slow
+
+
 class Step(_Dataclass):
     """One change of one object, made by one call. A step sets those of the constants below that differ, and annotates its fields."""
 
     kind: ClassVar[str] = ""  # its id in the journal: never renamed and never reused
     name_format: ClassVar[str]  # of its `name`, which is also a key of the journal. Its attributes stand in braces
-    undoes_nothing: ClassVar[bool] = False  # a rollback passes over it
     timeout: ClassVar[float] = 60.0  # seconds within which it must be verified
     send_timeout: ClassVar[float] = 0.0  # seconds within which its call must succeed, and its undo be verified; 0: `timeout`
     verbs: ClassVar[tuple[str, ...]] = ("get", "patch")  # verbs that it and its undo need, for the check `permissions-suffice`
-    repeats: ClassVar[bool] = False  # one call does only a part, for example evicts one Pod: it is repeated until the object has the wanted values
-    waits_after_conflict: ClassVar[bool] = False  # a conflict means that something has to happen first, and not only that the object has changed
-    repeats_after_failure: ClassVar[bool] = False  # an attempt that failed may have done a part, which the object does not show
-    one_way: ClassVar[bool] = False  # it has no undo, for example a removed etcd member: after its first attempt the subject can only continue
-    starts_together: ClassVar[bool] = False  # it starts Pods without waiting for those of the steps directly before it
-    ends_waiting: ClassVar[bool] = False  # after a start, it takes a relay out of the app's Services. It is sent earlier if that start is slow
-    renews_sent_only: ClassVar[bool] = False  # each attempt computes `sent_only` again, so that it follows the plan and the nodes
-    stays: ClassVar[bool] = False  # a rollback leaves its result in place, and says so. A repeated move finds it done
-    exclusive: ClassVar[bool] = False  # parallel moves run it one after the other on one object, as they do a shared step
-    shared: ClassVar[bool] = (
-        False  # several apps can need it: the first one makes the change, the last one undoes it (`moves/engine/shared_steps.py`)
-    )
-    stays_if_changed: ClassVar[bool] = False  # a rollback leaves its object in place if somebody else has changed it, and does not stop
-    creates_helper: ClassVar[bool] = False  # its call also creates the object that its undo deletes, so that undo waits for a late request
-    is_deleted_soon: ClassVar[bool] = False  # a later step deletes its object, so it waits until no late request can create that again
-    overrides_others: ClassVar[bool] = False  # controllers set its fields too, so it and its undo replace whatever value they find
-    undoes_any_value: ClassVar[bool] = False  # its undo also replaces a value that somebody else has set since
-    waits_for_pods: ClassVar[bool] = False  # Pods of the app may have to start or to end, which can take longer than `timeout`
+    on_rollback: ClassVar[OnRollback] = OnRollback.UNDO
+    retry: ClassVar[Retry] = Retry.AS_RECORDED
+    sharing: ClassVar[Sharing] = Sharing.NONE
+    pod_start: ClassVar[PodStart] = PodStart.NONE
     needs_target: ClassVar[bool] = False  # its object is on K3s, but a rollback without Talos postpones it
 
     @property
@@ -137,7 +178,7 @@ class Step(_Dataclass):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The changes that undo this one. They are computed and recorded before the first attempt."""
-        return () if self.undoes_nothing else (change.inverse,)
+        return (change.inverse,) if self.on_rollback.has_undo else ()
 
     def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
         """The recorded undo, with what can only be decided at the time of the rollback in its `sent_only`."""

@@ -21,6 +21,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
+from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.core.text import count, listed, shell_line, shell_word
 from portkey_migrate.machines.nodes import NodeStep
 from portkey_migrate.traffic.answers.record import read_answers
@@ -39,9 +40,8 @@ class _OfDrain(NodeStep):
     """Ends Pods of the node, one with each call."""
 
     #: Pods do not return to a node: their controllers create new ones, which the scheduler places.
-    undoes_nothing = True
-    repeats = True
-    waits_after_conflict = True
+    on_rollback = OnRollback.NOTHING
+    retry = Retry.IN_PARTS_WITH_PAUSES
 
     asks: tuple[str, ...] = ("drained-pods-come-back",)  # journals store it; the check runs only before the conversion
 

@@ -9,7 +9,7 @@ from portkey_migrate.apps.nodes.on_talos import kept_labels, kept_taints
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, NodeInventory, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
 
@@ -47,7 +47,7 @@ class RemoveEtcdMember(Step):
     kind = "remove-etcd-member"
     name_format = "remove-etcd-member:{node}"
     #: The annotation disappears with the Node.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 300.0
     node: str
 
@@ -64,7 +64,7 @@ class DeleteNode(NodeStep):
     kind = "delete-node"
     name_format = "delete-node:{side}/{node}"
     #: The machine registers its Node again when it starts.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 300.0
     verbs = ("get", "delete")
 
@@ -81,7 +81,7 @@ class RestoreLabelsAndTaints(Step):
     kind = "restore-labels-and-taints"
     name_format = "{kind}:{node}"
     #: It restores what the Node had.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 300.0
     node: str
 

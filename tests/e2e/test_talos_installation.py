@@ -11,6 +11,7 @@ import yaml
 from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.items import Confirm, Question
 from portkey_migrate.core.model import Change, MachineSettings, Observation, Ref
+from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.machines.k3s.virtual_address import TakeOverK3sAddress
 from portkey_migrate.machines.talos.steps import MakeSecrets
 from portkey_migrate.systems.talos import existing_volumes
@@ -43,7 +44,7 @@ def conversion(k3s_host, talos, tmp_path):
 def test_only_disk_is_erased_after_a_typed_question_although_a_stick_is_there(conversion, talos, install_disk):
     move = conversion(install_disk=install_disk)
     (question,) = move.recipe["detached"]
-    assert (question.typed, move.step.one_way) == (True, True)
+    assert (question.typed, move.step.on_rollback is OnRollback.IMPOSSIBLE) == (True, True)
     assert "replace K3s on /dev/sda (275 GB, Test SSD, serial S100, K3s)" in question.question
     (start,) = (item.question for item in move.recipe["installed"] if isinstance(item, Question))
     assert all(words in start for words in ("remove the stick", talos.machine.address, talos.machine.mac))
@@ -56,7 +57,10 @@ def test_only_disk_is_erased_after_a_typed_question_although_a_stick_is_there(co
 @pytest.mark.parametrize("install_disk", ["/dev/sdb", f"{BY_ID}S200"])
 def test_chosen_disk_is_found_although_talos_swaps_the_names(conversion, talos, install_disk):
     move = conversion(install_disk=install_disk)
-    assert ([(type(item), item.typed) for item in move.recipe["detached"]], move.step.one_way) == ([(Confirm, False)], False)
+    assert ([(type(item), item.typed) for item in move.recipe["detached"]], move.step.on_rollback is OnRollback.IMPOSSIBLE) == (
+        [(Confirm, False)],
+        False,
+    )
     move.start_iso(sda="sdb", sdb="sda")
     move.install()
     assert talos.system_disk.serial == "S200"
@@ -76,14 +80,14 @@ def test_disk_with_content_is_never_proposed(conversion, proposed):
 def test_disk_with_data_is_named_in_a_typed_question(conversion):
     move = conversion(install_disk="/dev/sdb")
     (question,) = move.recipe["detached"]
-    assert (question.typed, "ext4 at /srv/photos" in question.question, move.step.one_way) == (True, True, False)
+    assert (question.typed, "ext4 at /srv/photos" in question.question, move.step.on_rollback is OnRollback.IMPOSSIBLE) == (True, True, False)
 
 
 @pytest.mark.parametrize("disks", [[hardware.k3s_disk(), data_disk()]])
 def test_disk_with_the_data_folder_of_k3s_counts_as_that_of_k3s(conversion, k3s_host):
     unit = UNIT.format(name="k3s.service", arguments="server --data-dir /srv/photos/k3s")
     k3s_host.systemd.install("k3s.service", unit, active=True)
-    assert conversion(install_disk="/dev/sdb").step.one_way
+    assert conversion(install_disk="/dev/sdb").step.on_rollback is OnRollback.IMPOSSIBLE
 
 
 USED = hardware.empty_disk()

@@ -11,14 +11,14 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 
 
 class _OfSetting(Step):
     name_format = "{kind}:source/{key}"
     #: The values return after the last copy back, which nothing undoes once it is complete.
-    undoes_nothing = True
-    renews_sent_only = True
+    on_rollback = OnRollback.NOTHING
+    retry = Retry.RENEWED
     object_kind: str
     namespace: str
     object: str

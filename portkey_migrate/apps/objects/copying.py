@@ -20,7 +20,7 @@ from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
 
@@ -50,7 +50,7 @@ class CopyObject(StepOnTalos):
     kind = "object"
     name_format = "object:target/{object_kind}/{namespace}/{object}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
-    shared = True
+    sharing = Sharing.WITH_APPS
     ingress_class: str = ""  # of an Ingress, if the target has another controller
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -237,10 +237,10 @@ class GiveToHelm(StepOnTalos):
     kind = "give-to-helm"
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
     #: A rollback deletes the object, or leaves it prepared.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ("get",)  # without `patch` it warns
-    exclusive = True
-    repeats = True  # another app with this object can have written its own key meanwhile
+    sharing = Sharing.IN_TURNS
+    retry = Retry.IN_PARTS  # another app with this object can have written its own key meanwhile
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         """The server rewrites the list of managers, so an annotation shows that it was sent."""

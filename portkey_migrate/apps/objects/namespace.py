@@ -21,7 +21,7 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.items import Item, Undo
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.systems.kube import kube_of
 
@@ -40,7 +40,7 @@ class MakeNamespace(Step):
 
     kind = "namespace"
     name_format = "namespace:target/{namespace}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     namespace: str
 
@@ -87,7 +87,7 @@ def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
 
 class _OfClosingQuota(Step):
     name_format = "{kind}:target/{namespace}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     namespace: str
 
     def ref(self, context: Context) -> Ref:
@@ -162,7 +162,7 @@ class CopySecret(Step):
 
     kind = "secret"
     name_format = "secret:target/{namespace}/{secret}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     namespace: str
     secret: str

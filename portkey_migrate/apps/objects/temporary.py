@@ -8,7 +8,7 @@ from typing import ClassVar
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, fence_label, fence_stamp, lineage_of
 from portkey_migrate.core.model import Fields, Observation, Ref, escape_key, value_at
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 
 #: In place of a kind: a label of a namespace.
 LABEL = "label"
@@ -20,7 +20,7 @@ class RemoveTemporary(Step):
     kind = "remove-temporary"
     name_format = "{kind}:{namespace}/{object_name}"
     #: Nothing can return to K3s any more.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs: ClassVar[tuple[str, ...]] = ("get", "delete")
     object_kind: str
     namespace: str

@@ -16,7 +16,7 @@ from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.core.model.tasks import MOVE, OwnCommand, Words, own_commands
 from portkey_migrate.core.ports import NOT_EXECUTABLE, NOT_FOUND, TIMED_OUT
 from portkey_migrate.core.recipes import Method, nothing_to_undo
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
@@ -55,7 +55,7 @@ class RunCommands(Step):
 
     kind = "commands"
     name_format = "run:{task}"
-    repeats_after_failure = True
+    retry = Retry.AFTER_ANY_FAILURE
     verbs: ClassVar[tuple[str, ...]] = ()
     task: str = ""
     run: tuple[Words, ...] = ()  # (): the task only waits for `done`
@@ -171,8 +171,8 @@ class SnapshotFiles(RunCommands):
 
     kind = "snapshot-files"
     name_format = "snapshot-files:{task}"
-    stays = True
-    repeats_after_failure = False  # a snapshot cannot be taken twice under one name
+    on_rollback = OnRollback.STAYS
+    retry = Retry.AS_RECORDED  # a snapshot cannot be taken twice under one name
 
     def sent_only(self, context: Context) -> Fields:
         return {"run": tuple(_named(words, context) for words in self.run), "timeout": self.limit}
@@ -194,7 +194,7 @@ class DownloadChart(Step):
     """Downloads the chart of one command of the plan unless it is there, and renders it. A rollback leaves it in place."""
 
     kind = "download-chart"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ()
     timeout = 600.0
     task: str

@@ -23,7 +23,7 @@ from portkey_migrate.core.cluster.names import ARGOCD, FLUX, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import Sharing, Step
 
 # ---- status ----
 
@@ -202,7 +202,7 @@ class CopyBackupRepository(Step):
     kind = "backup-repository"
     name_format = "backup-repository:target/{namespace}/{replication_source}"
     verbs = ("get", "create", "delete")
-    shared = True
+    sharing = Sharing.WITH_APPS
     namespace: str
     replication_source: str
 

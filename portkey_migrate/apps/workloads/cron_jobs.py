@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.workloads import LAST_RUN
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.systems.kube import kube_of
 
 
@@ -20,7 +20,7 @@ class CarryLastRun(Step):
     kind = "last-run"
     name_format = "{kind}:{side}/{namespace}/{member}"
     #: The run has happened, whichever cluster keeps the app.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ("get", "patch-status")
     side: Side
     namespace: str

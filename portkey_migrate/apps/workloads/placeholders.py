@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_template_labels
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
 
@@ -61,7 +61,7 @@ class MakePlaceholder(_OfPlaceholder):
     """Creates the placeholder of one Pod. A cluster that refuses only the placeholder is no obstacle: a dry run has tried the true Pod."""
 
     kind = "placeholder"
-    is_deleted_soon = True
+    retry = Retry.AND_OUTWAIT
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -129,7 +129,7 @@ class PullImages(MakePlaceholder):
 
     kind = "pull-images"
     timeout = 2 * _LONGEST_PULL
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     @property
     def batch(self) -> str:
@@ -148,7 +148,7 @@ class EndPlaceholder(_OfPlaceholder):
     """Deletes a placeholder."""
 
     kind = "end-placeholder"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None

@@ -26,7 +26,7 @@ from portkey_migrate.core.cluster.workloads import (
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.steps import LogExcerpt, Step
+from portkey_migrate.core.steps import LogExcerpt, OnRollback, PodStart, Sharing, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
 
@@ -35,7 +35,7 @@ _TO_FIND_A_NODE = 30.0  # seconds in which a Pod that is ending may still free o
 
 
 class _StartOrStop(Step):
-    waits_for_pods = True
+    pod_start = PodStart.AWAITED
     side: Side
     workload: str  # its kind
     namespace: str
@@ -54,8 +54,8 @@ class Scale(_StartOrStop):
 
     kind = "scale"
     timeout = 300.0
-    starts_together = True
-    overrides_others = True
+    pod_start = PodStart.TOGETHER
+    sharing = Sharing.WITH_CONTROLLERS
     to: int
     required_checks: tuple[str, ...] = ()
     switchover: bool = False  # see `scale`
@@ -140,7 +140,7 @@ class SuspendDaemonSet(Suspend):
 
     kind = "suspend-daemonset"
     timeout = Scale.timeout
-    starts_together = True
+    pod_start = PodStart.TOGETHER
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         found = next((item for item in context.list(self.side, self.workload, self.namespace) if item["metadata"]["name"] == self.member), None)
@@ -176,7 +176,7 @@ class KeepOff(Suspend):
     """
 
     kind = "keep-off"
-    undoes_any_value = True
+    on_rollback = OnRollback.UNDO_ANY_VALUE
 
     @property
     def name(self) -> str:
@@ -302,7 +302,7 @@ class TargetWorkloadStep(Step):
     """A step whose object is one workload on Talos."""
 
     name_format = "{kind}:target/{workload}/{namespace}/{member}"
-    waits_for_pods = True
+    pod_start = PodStart.AWAITED
     workload: str  # its kind
     namespace: str
     member: str

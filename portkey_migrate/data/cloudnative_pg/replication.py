@@ -16,7 +16,7 @@ from portkey_migrate.core.items import Check, Item, Undo, step_of, undo
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, ok
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.cloudnative_pg.room import trial_pod
 from portkey_migrate.data.cloudnative_pg.system import ADMISSION, DONE, PROMOTION, RELEASE, REPLICA, SHUTDOWN, ref_of
 from portkey_migrate.traffic.relays.objects import to_service
@@ -49,7 +49,7 @@ class OfCluster(Step):
     """A step for one cluster on one side. A rollback has it if the cluster on Talos may have taken writes."""
 
     name_format = "{kind}:{side}/{namespace}/{cluster}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     action: ClassVar[str] = ""  # a kind of `data/cloudnative_pg/system.py`
     side: Side
     namespace: str
@@ -129,7 +129,7 @@ class StopWrites(OfCluster):
 
     kind = "stop-writes"
     timeout = 300.0
-    undoes_any_value = True
+    on_rollback = OnRollback.UNDO_ANY_VALUE
 
     @property
     def copies_back(self) -> bool:
@@ -143,9 +143,6 @@ class StopWrites(OfCluster):
 
     def reason_to_leave(self, context: Context) -> str:
         return "Talos has taken no writes" if self._was_never_promoted(context) else ""
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return (change.inverse,)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after != postgres.FENCED:

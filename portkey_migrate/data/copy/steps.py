@@ -18,7 +18,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import count, duration
 from portkey_migrate.data.copy import copy_pods
 from portkey_migrate.data.copy.copies import (
@@ -76,7 +76,7 @@ class CopyVolume(_OfPass):
     name_format = "copy-{copy}:{sender}/{label}"
     timeout = 86_400.0
     send_timeout = PATIENCE
-    renews_sent_only = True
+    retry = Retry.RENEWED
     overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
 
     @property
@@ -321,7 +321,7 @@ class KeepSender(_OfPass):
 
     kind = "keep-sender"
     name_format = "{kind}:{sender}/{label}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def ref(self, context: Context) -> Ref:
         return self._pass.pod(self.sender)
@@ -335,7 +335,7 @@ class EndCopy(_OfPass):
 
     kind = "end-copy"
     name_format = "end-copy-{copy}:{sender}/{label}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     helpers: ClassVar[str] = HELPERS
 
     def ref(self, context: Context) -> Ref:

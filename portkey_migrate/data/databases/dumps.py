@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.sizes import mebibytes
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.databases.servers import DUMP, SYSTEM, TRIAL, TRIAL_TIMEOUT, place_of
 
 _FOLDER = "/portkey-migrate-trial"
@@ -23,10 +23,9 @@ class DumpDatabase(Step):
 
     kind = "dump-database"
     name_format = "dump:source/{member}/{container}"
-    undoes_nothing = True
+    on_rollback = OnRollback.STAYS
     verbs: ClassVar[tuple[str, ...]] = ()
     timeout = 3600.0
-    stays = True
     namespace: str
     member: str
     container: str
@@ -55,8 +54,7 @@ class TryDump(DumpDatabase):
     kind = "try-dump"
     name_format = "try-dump:source/{member}/{container}"
     timeout = TRIAL_TIMEOUT
-    stays = False
-    creates_helper = True
+    on_rollback = OnRollback.REMOVE_HELPER
 
     def ref(self, context: Context) -> Ref:
         return Ref(SYSTEM, TRIAL, "", f"{super().ref(context).name}.restored")

@@ -17,7 +17,7 @@ from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.data.disks.discovery import read_location
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.existing_volumes import EXISTING_VOLUME
@@ -38,7 +38,8 @@ def _on_talos(disk: DataDisk) -> Ref:
 
 class _DiskStep(Step):
     name_format = "{kind}:{disk.node}{disk.mount}"
-    undoes_nothing = overrides_others = True
+    on_rollback = OnRollback.NOTHING
+    sharing = Sharing.WITH_CONTROLLERS
     disk: DataDisk
 
     def ref(self, context: Context) -> Ref:
@@ -49,8 +50,8 @@ class LinkTopFolder(_DiskStep):
     """Creates `LINK_TO_TOP` on the disk."""
 
     kind = "link-top-folder"
-    shared = True
-    undoes_nothing = False
+    sharing = Sharing.WITH_APPS_AND_CONTROLLERS
+    on_rollback = OnRollback.UNDO
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {"linked": True}

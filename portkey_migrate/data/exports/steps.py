@@ -15,7 +15,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
 from portkey_migrate.core.sizes import MIB, mebibytes
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, RESTORE, TRIAL, Job, exports_of
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
@@ -26,7 +26,7 @@ class _Job(Step):
 
     name_format = "{kind}-{copy}:{namespace}/{claim}"
     #: `EndExport` removes the Pod. What was exported stays.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs: ClassVar[tuple[str, ...]] = ()
     timeout = 86_400.0
     send_timeout = PATIENCE
@@ -81,7 +81,7 @@ class BackUpVolume(_Job):
     """Saves the files of a volume. restic sends only what the repository does not have yet."""
 
     kind = "back-up-volume"
-    renews_sent_only = True  # the app can have restarted on another node
+    retry = Retry.RENEWED  # the app can have restarted on another node
     what: ClassVar[str] = BACKUP
 
     def sent_only(self, context: Context) -> Fields:
@@ -143,8 +143,8 @@ class EndExport(Step):
 
     kind = "end-export"
     name_format = "end-export-{copy}:{namespace}/{claim}"
-    undoes_nothing = True
-    repeats = True  # one of the objects can have changed meanwhile
+    on_rollback = OnRollback.NOTHING
+    retry = Retry.IN_PARTS  # one of the objects can have changed meanwhile
     verbs = ()
     namespace: str
     claim: str
@@ -166,7 +166,7 @@ class ExportObjects(Step):
     kind = "export-objects"
     name_format = "{kind}"
     #: The export stays.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ()
     timeout = 300.0
 

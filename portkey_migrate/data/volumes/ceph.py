@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.systems.ceph import NOBODY
 
 
@@ -22,7 +22,7 @@ class RestorePoint(Step):
 
     kind = "restore-point"
     name_format = "restore-point-{tag}:ceph/{image}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ()
     effect = "keeps-snapshot:source"
     pool: str

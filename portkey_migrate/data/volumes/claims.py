@@ -22,7 +22,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Volume, escape_key, flatten, value_at
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.talos.existing_volumes import mount_point
@@ -48,7 +48,7 @@ class Retain(Step):
 
     kind = "retain"
     name_format = "retain:source/{claim}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     claim: str  # its `Volume.label`
 
     def ref(self, context: Context) -> Ref:
@@ -88,7 +88,7 @@ class MakeVolume(ReservedVolume):
 
     kind = "volume"
     name_format = "volume:target/{claim}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     claim: str  # its `Volume.label`
 
     def ref(self, context: Context) -> Ref:
@@ -112,7 +112,7 @@ class MakeClaim(Step):
 
     kind = "claim"
     name_format = "claim:target/{claim}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     claim: str  # its `Volume.label`
 

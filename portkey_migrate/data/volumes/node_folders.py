@@ -22,6 +22,7 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS, claims_of_pods
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App, Change, Fields, Observation, Plan, Ref, Volume, flatten, value_at
 from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings, way_of_folder
+from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.data.volumes.claims import ReservedVolume
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
@@ -159,7 +160,7 @@ class MountClaims(TargetWorkloadStep):
 
     kind = "mount-claims"
     #: A rollback deletes the workload.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         path = f"{WORKLOADS[self.workload].template}.spec.volumes"

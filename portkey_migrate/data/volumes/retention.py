@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_owned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY, kubectl_line
 from portkey_migrate.systems.kube import kube_of
 
@@ -20,7 +20,7 @@ OWN_POLICY = f"metadata.annotations.{escape_key('portkey-migrate.io/reclaim-poli
 class ProtectCopy(Step):
     """Patches a claim on Talos or its volume. The role for a move of an earlier release may not allow that: then the step warns."""
 
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     patched_kind: ClassVar[str]
     namespace: str
     claim: str
@@ -109,7 +109,7 @@ class RestorePolicy(Step):
 
     kind = "restore-reclaim-policy"
     name_format = "{kind}:target/{volume}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     volume: str
 
     def ref(self, context: Context) -> Ref:

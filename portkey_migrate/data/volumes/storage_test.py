@@ -20,7 +20,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, f
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
 
 NAMESPACE = "pm-storage-test"
@@ -128,7 +128,7 @@ class DeleteVolumeWithClaim(Step):
 
     kind = "storage-test-policy"
     name_format = "storage-test-policy:{claim}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     claim: str
 
     def ref(self, context: Context) -> Ref:
@@ -146,7 +146,7 @@ class RemoveTestObject(Step):
     """Deletes one object of the test, and waits until its volume is gone too. "": the Namespace."""
 
     kind = "storage-test-remove"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 300.0
     verbs = ("get", "delete")
     object: str = ""

@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import STOPPED_NODE, Change, Fields, Node, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.kube import kube_of
@@ -109,7 +109,7 @@ class JoinThrough(HostStep):
     kind = "join-through"
     name_format = "join-through:{node}"
     #: The old database belongs to a member that etcd has removed. It stays on the disk under its new name.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 300.0
     verbs = ("create",)
     node: str
@@ -136,7 +136,7 @@ class K3sEtcdSnapshot(HostStep):
     kind = "k3s-etcd-snapshot"
     name_format = "{kind}"
     #: A snapshot is kept.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 300.0
     verbs: ClassVar[tuple[str, ...]] = ("create",)
     object_kind: ClassVar[str] = "EtcdSnapshot"

@@ -7,6 +7,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.machines.proxmox.steps import SYSTEM, PowerOff, PowerOn, VmStep
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
@@ -20,7 +21,7 @@ class StopVm(PowerOff):
 
     kind = "stop-vm"
     outcome = "is off"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def sent_only(self, context: Context) -> Fields:
         return {"force": True}
@@ -30,7 +31,7 @@ class RestoreVm(VmStep):
     """Gives a VM the disks and the configuration of a snapshot. The VM stays off, so a repetition after a crash changes nothing."""
 
     kind = "restore-vm"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 1800.0
     snapshot: str
 

@@ -17,7 +17,7 @@ from portkey_migrate.core.items import Item, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
 
@@ -59,7 +59,7 @@ class DropOldSnapshot(Step):
     kind = "vm-snapshot-drop"
     name_format = "drop-old-snapshot:{vm}"
     #: A deleted snapshot cannot be restored.
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     timeout = 600.0
     verbs = ("delete",)
     vm: int = 0

@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.talos.discovery import prefixed_address
 from portkey_migrate.systems.proxmox import is_success, proxmox_of
@@ -153,10 +153,9 @@ class DeleteK3sDisk(Step):
     kind = "delete-k3s-disk"
     name_format = "{kind}:{node}"
     #: A destroyed disk cannot be restored.
-    undoes_nothing = True
+    on_rollback = OnRollback.IMPOSSIBLE
     timeout = 180.0
     verbs: ClassVar[tuple[str, ...]] = ("delete",)
-    one_way = True
     node: str
 
     def ref(self, context: Context) -> Ref:

@@ -16,7 +16,7 @@ from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     address_of,
@@ -47,8 +47,7 @@ def planned_node(context: Context, name: str) -> Node:
 class TalosStep(Step):
     """A step whose result stays in a rollback."""
 
-    undoes_nothing = True
-    stays = True
+    on_rollback = OnRollback.STAYS
     verbs: ClassVar[tuple[str, ...]] = ("create",)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -127,7 +126,7 @@ class ReplaceK3s(ApplyConfig):
     """The same for a disk that K3s or its system needs. Talos overwrites it."""
 
     kind = "talos-config-over-k3s"
-    one_way = True
+    on_rollback = OnRollback.IMPOSSIBLE
     effect = "destroys-k3s"
 
 
@@ -159,8 +158,7 @@ class FetchKubeconfig(TalosStep):
 
     kind = "talos-kubeconfig"
     name_format = "fetch-kubeconfig"
-    undoes_nothing = False
-    stays = False
+    on_rollback = OnRollback.UNDO
 
     def ref(self, context: Context) -> Ref:
         return Ref("talos", "Kubeconfig", "", context.plan.name)
@@ -184,8 +182,7 @@ class PinTarget(TalosStep):
 
     kind = "pin-target"
     name_format = "pin-target"
-    undoes_nothing = False
-    stays = False
+    on_rollback = OnRollback.UNDO
 
     def ref(self, context: Context) -> Ref:
         return Ref("pins", "Cluster", "", "target")

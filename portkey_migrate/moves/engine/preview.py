@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.items import Check, Confirm, Question
 from portkey_migrate.core.model import Change, products, split_path
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -61,7 +61,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
             n = len(lines) + 1
             if isinstance(item, Step):
                 step = _step(item, context)
-                undo = "stays" if item.stays else step.undo
+                undo = "stays" if item.on_rollback is OnRollback.STAYS else step.undo
                 lines.append(Line(n, state, item.name, step.sign, step.object, step.change, undo, down, item.switchover))
                 down = down and not item.switchover
             elif isinstance(item, Confirm):

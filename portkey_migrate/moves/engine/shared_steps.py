@@ -135,7 +135,7 @@ class SharedSteps:
 
 def _is_shared(row: Row) -> bool:
     item = stored_items.from_data(row.item)
-    return isinstance(item, Step) and item.shared
+    return isinstance(item, Step) and item.sharing.is_with_apps
 
 
 def _changes(row: Row, ref: Ref) -> bool:

@@ -31,7 +31,7 @@ from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo, ste
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.results import LEFTOVER, PROGRESS, SEND_AGAIN, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.model.tasks import OwnCommand
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, PodStart, Retry, Sharing, Step
 from portkey_migrate.data.downtime import seconds_for_pods
 from portkey_migrate.journal import outages
 from portkey_migrate.moves import registry, stored_items
@@ -124,17 +124,25 @@ class TransitionRunner:
                     self._run_row(known, item)
 
     def _turn_at(self, row: Row, item: Item) -> AbstractContextManager[None]:
-        if self.shared_steps is None or not isinstance(item, (Step, Undo)) or not (step_of(item).shared or step_of(item).exclusive):
+        if (
+            self.shared_steps is None
+            or not isinstance(item, (Step, Undo))
+            or not (step_of(item).sharing.is_with_apps or step_of(item).sharing is Sharing.IN_TURNS)
+        ):
             return nullcontext()
         return self.shared_steps.alone_with(row.change.ref if row.change else step_of(item).ref(self.context), self.context.clock)
 
     def _other_users(self, step: Step, ref: Ref) -> list[str]:
         """The other apps that have come to the same shared step."""
-        return self.shared_steps.other_users(self.transition.subject, ref, step.name) if self.shared_steps is not None and step.shared else []
+        return (
+            self.shared_steps.other_users(self.transition.subject, ref, step.name)
+            if self.shared_steps is not None and step.sharing.is_with_apps
+            else []
+        )
 
     def _left_to_others(self, row: Row, item: Step | Undo) -> AppliedChange | None:
         """An undo that is not sent, because another app still needs the change."""
-        if self.shared_steps is None or not isinstance(item, Undo) or not item.step.shared or row.change is None:
+        if self.shared_steps is None or not isinstance(item, Undo) or not item.step.sharing.is_with_apps or row.change is None:
             return None
         result = self.shared_steps.result_if_needed(self.transition.subject, item.step, row.change)
         return None if result is None else AppliedChange(row, row.change, result)
@@ -176,7 +184,7 @@ class TransitionRunner:
         elif isinstance(item, (Step, Undo)):
             applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
             step = step_of(item)
-            for_pods = seconds_for_pods(self.context) if step.waits_for_pods else 0.0
+            for_pods = seconds_for_pods(self.context) if step.pod_start in (PodStart.AWAITED, PodStart.TOGETHER) else 0.0
             timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
             self._sent_ahead[row.n] = applied
             result = applied.kept or self._wait_for(row, partial(self._verify_batch, row.n, item), timeout)
@@ -208,7 +216,9 @@ class TransitionRunner:
                 "verdict": result.verdict,
                 "why": result.message,
                 "took": took,
-                "attempt": min(row.attempt, 1) if isinstance(item, (Step, Undo)) and step_of(item).repeats else row.attempt,  # parts are no retries
+                "attempt": min(row.attempt, 1)
+                if isinstance(item, (Step, Undo)) and step_of(item).retry.is_in_parts
+                else row.attempt,  # parts are no retries
                 **({LEFTOVER: result.values[LEFTOVER]} if LEFTOVER in result.values else {}),
             }
         )
@@ -235,7 +245,11 @@ class TransitionRunner:
         if what == "starts" and limit and now - self.context.observations.setdefault(f"start of {self.transition.key}", now) >= limit:
             for later in (row for row in self.journal.rows(self.transition.id)[n:] if row.n not in self._sent_ahead):
                 other = stored_items.from_data(later.item)
-                if isinstance(other, (Step, Undo)) and step_of(other).ends_waiting and step_of(other).ref(self.context).system == side:
+                if (
+                    isinstance(other, (Step, Undo))
+                    and step_of(other).pod_start is PodStart.ENDS_WAITING
+                    and step_of(other).ref(self.context).system == side
+                ):
                     self._sent_ahead[later.n] = self._apply(later, other)
 
     def _verify_batch(self, n: int, item: Step | Undo) -> CheckResult:
@@ -346,7 +360,11 @@ class TransitionRunner:
             other = stored_items.from_data(later.item)
             if is_postponed(later) or not isinstance(other, (Step, Undo)) or _batch_of(other) != batch:
                 break
-            if later.done_at is None and later.n not in self._sent_ahead and (step_of(other).starts_together or not batch.startswith("starts:")):
+            if (
+                later.done_at is None
+                and later.n not in self._sent_ahead
+                and (step_of(other).pod_start is PodStart.TOGETHER or not batch.startswith("starts:"))
+            ):
                 with log.bound(step=later.name, attempt=later.attempt):
                     self._sent_ahead[later.n] = self._apply(later, other)
                 self._remember(other, self._sent_ahead[later.n])
@@ -370,7 +388,9 @@ class TransitionRunner:
             if deleted is not None or (not row.attempt and isinstance(item, Step) and change.is_noop):
                 return AppliedChange(row, change, deleted)
             sending, state = change, "before" if _must_repeat(row, item) else change.compare(seen)
-            if state == "elsewhere" and not (step.overrides_others and seen.object is not None and not seen.deleting):
+            if state == "elsewhere" and not (
+                step.sharing in (Sharing.WITH_CONTROLLERS, Sharing.WITH_APPS_AND_CONTROLLERS) and seen.object is not None and not seen.deleting
+            ):
                 return self._changed_externally(row, item, change, seen)
             if state == "after":
                 if unanswered is not None and _no_version_stops_requests(change, seen) and self._wait_until_request_expires(unanswered):
@@ -389,7 +409,7 @@ class TransitionRunner:
                 return AppliedChange(row, change, left)
             undo = step.rollback(change, self.context) if isinstance(item, Step) and not row.attempt else row.undo
             row = self._send(row, item, sending, change, undo, seen)
-            if row.reply == "ok" and sending is change and not step.repeats and not (change.after is None and unanswered is not None):
+            if row.reply == "ok" and sending is change and not step.retry.is_in_parts and not (change.after is None and unanswered is not None):
                 return AppliedChange(row, change)
             refused += row.reply == "conflict"
             # Read the object again, because the change may be incomplete, or an earlier request may still take effect.
@@ -407,7 +427,7 @@ class TransitionRunner:
         """An object that may stay is left in place. For any other the operator decides."""
         if isinstance(item, Step) and (users := self._other_users(item, change.ref)):
             return AppliedChange(row, change, ok(f"the move of {users[0]} has made this change meanwhile"))
-        if isinstance(item, Undo) and (item.only_if or item.step.stays_if_changed):
+        if isinstance(item, Undo) and (item.only_if or item.step.on_rollback in (OnRollback.UNDO_UNLESS_CHANGED, OnRollback.UNDO_UNLESS_DELETED)):
             return AppliedChange(row, change, undos.kept_result(change, "it was changed outside of `migrate`"))
         raise _external_change(row, change, seen)
 
@@ -441,15 +461,19 @@ class TransitionRunner:
     def _change_to_send(self, row: Row, item: Step | Undo, seen: Observation) -> Change:
         """The recorded change. Without one it is made from this first observation."""
         if isinstance(item, Step):
-            if row.change is not None and item.renews_sent_only:
+            if row.change is not None and item.retry is Retry.RENEWED:
                 return replace(row.change, sent_only=item.sent_only(self.context))
-            if row.change is not None and row.change.after is not None and item.repeats:
+            if row.change is not None and row.change.after is not None and item.retry.is_in_parts:
                 return replace(row.change, before=seen.fields(list(row.change.after)))  # a part is done, or others have changed the object
             return row.change or self._make_change(item, seen)
         assert row.change is not None  # noqa: S101 (the row of an undo is created with its change)
         if row.change.call == "delete":
             return undos.delete_with_uid(self.journal, row, row.change, seen)
-        if item.step.undoes_any_value and seen.object is not None and row.change.compare(seen) == "elsewhere":
+        if (
+            item.step.on_rollback in (OnRollback.UNDO_ANY_VALUE, OnRollback.UNDO_UNLESS_DELETED)
+            and seen.object is not None
+            and row.change.compare(seen) == "elsewhere"
+        ):
             return replace(row.change, before=seen.fields(list(row.change.after or ())))
         undo = item.step.undo_to_send(row.change, seen, self.context)
         return self._expect_later_values(undo, item.over) if item.over is not None else undo
@@ -470,7 +494,7 @@ class TransitionRunner:
         try:
             uid = self.context.systems[sending.ref.system].send(sending, seen, token)
         except Conflict:
-            if step_of(item).waits_after_conflict:
+            if step_of(item).retry is Retry.IN_PARTS_WITH_PAUSES:
                 self.context.clock.sleep(RETRY_INTERVAL)
             return self.journal.reply(row, "conflict")
         except (NoReply, Unreachable) as error:  # also if the system could not be read before or after the call
@@ -523,7 +547,7 @@ class TransitionRunner:
 
     def _conclude_creation(self, row: Row, step: Step) -> None:
         undos.record_created_uids(self.journal, row, self.context)
-        if step.is_deleted_soon and row.doubt_until is not None:
+        if step.retry is Retry.AND_OUTWAIT and row.doubt_until is not None:
             self._wait_until_request_expires(row)
 
     def _request_without_reply(self, row: Row) -> Row | None:
@@ -531,7 +555,7 @@ class TransitionRunner:
             return None
         forward = self.journal.row(*row.undoes)
         same = forward.change is not None and forward.change.ref == row.change.ref
-        is_helper = isinstance(item := stored_items.from_data(row.item), Undo) and item.step.creates_helper
+        is_helper = isinstance(item := stored_items.from_data(row.item), Undo) and item.step.on_rollback is OnRollback.REMOVE_HELPER
         return forward if forward.in_doubt and (same or is_helper) else None
 
     def _wait_for_unanswered_requests(self, rows: Sequence[Row]) -> None:
@@ -560,7 +584,7 @@ def _batch_of(item: Step | Undo) -> str:
 
 def _must_repeat(row: Row, item: Step | Undo) -> bool:
     """Whether the last attempt is known to have failed, and nothing can show how far it came."""
-    return isinstance(item, Step) and item.repeats_after_failure and row.reply.startswith(("refused", "no-reply"))
+    return isinstance(item, Step) and item.retry is Retry.AFTER_ANY_FAILURE and row.reply.startswith(("refused", "no-reply"))
 
 
 def _no_version_stops_requests(change: Change, seen: Observation) -> bool:

@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helpe
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.copy.copy_pods import deletion_of_kept, running
 from portkey_migrate.systems.kube import kube_of
 
@@ -77,7 +77,7 @@ class DiscardKeptFiles(Step):
 
     kind = "discard-kept-files"
     name_format = "{kind}:{namespace}/{claim}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ("get", "create", "delete")
     timeout = _DISCARD_SECONDS + 60.0
     namespace: str
@@ -117,7 +117,7 @@ class DropRestorePoint(Step):
 
     kind = "drop-restore-point"
     name_format = "{kind}:ceph/{snapshot}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ()
     timeout = 600.0
     pool: str

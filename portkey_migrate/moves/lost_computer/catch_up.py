@@ -27,7 +27,7 @@ from portkey_migrate.core.errors import NotRestored, NotServed, Unreachable
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Ref, Side
 from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER, LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult, skip, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import Retry, Step
 from portkey_migrate.data.copy.copies import LAST, Pass
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.forecasts import Expected
@@ -187,14 +187,14 @@ class CatchUp:
         step = ahead.item
         if expected is None or not isinstance(step, Step) or (ahead.row is not None and ahead.row.done_at is not None):
             return _Item(ahead)
-        observed = self._read(expected.change.ref) if expected.shows or step.renews_sent_only else None
+        observed = self._read(expected.change.ref) if expected.shows or step.retry is Retry.RENEWED else None
         if observed is None:
             return _Item(ahead, expected)
-        if not step.shared:
+        if not step.sharing.is_with_apps:
             expected = self._with_true_key(expected, observed)
         found = expected.change.compare(observed)
-        is_partial = found == "elsewhere" and observed.object is not None and (step.repeats or step.effect == "starts:target")
-        is_of_others = step.shared and bool(self._context.migration.other_users(expected.change.ref, step.name))
+        is_partial = found == "elsewhere" and observed.object is not None and (step.retry.is_in_parts or step.effect == "starts:target")
+        is_of_others = step.sharing.is_with_apps and bool(self._context.migration.other_users(expected.change.ref, step.name))
         return _Item(ahead, expected, found, was_sent=expected.shows and (found == "after" or is_partial) and not is_of_others)
 
     def _last_sent(self) -> int:
@@ -367,7 +367,7 @@ class CatchUp:
                 self._record_passed(transition, row, item, is_resumed=is_resumed, is_verified=not is_resumed or self._was_verified(n))
             elif isinstance(item.ahead.item, Step):
                 # No object shows whether the next steps outside the clusters were sent. A pass of a copy is simply made again.
-                if not has_news or item.expected is None or has_annotations(item.expected.change.ref) or item.ahead.item.renews_sent_only:
+                if not has_news or item.expected is None or has_annotations(item.expected.change.ref) or item.ahead.item.retry is Retry.RENEWED:
                     break
                 if not item.expected.change.is_noop:
                     self._record_attempt(transition, row, item.expected)

@@ -10,7 +10,7 @@ from portkey_migrate.core import items, recipes
 from portkey_migrate.core.items import Item, Undo
 from portkey_migrate.core.model import Entry, Inventory, Ref
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.rollback.copies_back import has_attempt
@@ -27,13 +27,13 @@ def is_switchover(row: Row | NewRow) -> bool:
 def step_without_undo(rows: Iterable[Row]) -> str:
     """The name of an attempted step that cannot be undone, or ""."""
     steps = ((row, stored_items.from_data(row.item)) for row in rows if row.attempt)
-    return next((row.name for row, item in steps if isinstance(item, Step) and item.one_way), "")
+    return next((row.name for row, item in steps if isinstance(item, Step) and item.on_rollback is OnRollback.IMPOSSIBLE), "")
 
 
 def staying_steps(rows: Iterable[Row]) -> list[str]:
     """The names of attempted steps whose result a rollback leaves in place."""
     steps = ((row, stored_items.from_data(row.item)) for row in rows if row.attempt)
-    return [row.name for row, item in steps if isinstance(item, Step) and item.stays]
+    return [row.name for row, item in steps if isinstance(item, Step) and item.on_rollback is OnRollback.STAYS]
 
 
 def switchover_attempted(rows: Iterable[Row]) -> bool:
@@ -80,7 +80,7 @@ def rollback_rows(
     out: list[NewRow] = []
     back = _with_removal(method.back(entry, inventory).get(to_state, ()), stand_ins)  # a repeated task can have nothing to undo
     for item in recipes.applicable(back, changes, switchover_attempted=switchover_attempted(rows.values())):
-        if isinstance(item, Undo) and item.step.is_deleted_soon and _is_deleted(rows[item.step.name], rows.values()):
+        if isinstance(item, Undo) and item.step.retry is Retry.AND_OUTWAIT and _is_deleted(rows[item.step.name], rows.values()):
             continue
         if isinstance(item, Undo):
             out += _undos_of(item, [*_rows_of(item.step.name, started_rows), *others.get(item.step.name, ())])

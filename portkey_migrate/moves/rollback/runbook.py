@@ -53,7 +53,7 @@ def text(
         for check in item.only_if if isinstance(item, Undo) else ():
             lines += [f"   Only if this is true, else leave the object in place: {registry.check_by_id(check).summary} (`{check}`)", ""]
         step = item.step if isinstance(item, Undo) else item
-        if isinstance(item, Undo) and item.step.shared:
+        if isinstance(item, Undo) and item.step.sharing.is_with_apps:
             lines += ["   Leave this step out if another app that has begun its move needs the same object.", ""]
         own = step.manual_commands(change) if isinstance(step, Step) else None
         argvs = own if own is not None else systems[change.ref.system].manual_commands(change)

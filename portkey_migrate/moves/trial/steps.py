@@ -21,7 +21,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.moves.trial.isolation import DNS_PORT, Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
@@ -71,7 +71,7 @@ class MakeTrialNamespace(Step):
 class _OfObject(Step):
     name_format = "{kind}:{object}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-    undoes_nothing = True  # it ends with the namespace
+    on_rollback = OnRollback.NOTHING  # it ends with the namespace
     trial: str
     object_kind: str
     object: str

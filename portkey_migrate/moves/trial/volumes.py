@@ -15,7 +15,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.sizes import GIB, mebibytes
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.systems.kube.quantities import value_of
@@ -125,7 +125,7 @@ class DiscardWithClaim(Step):
 
     kind = "discard-trial-volume"
     name_format = "discard:{claim}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     trial: str
     claim: str
 

@@ -20,7 +20,7 @@ from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, O
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.pools import Manifest
 from portkey_migrate.traffic.external_dns import DNS_TARGETS, fixed_target
@@ -82,8 +82,8 @@ class KeepNodePorts(_OfService):
     """Gives a Service on Talos the node ports that it has on K3s, as far as they are free. It parks a Service whose address moves later."""
 
     kind = "node-ports"
-    shared = True
-    stays_if_changed = True
+    sharing = Sharing.WITH_APPS
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     parks: bool = False
 
     def desired(self, observed: Observation, context: Context) -> Fields:

@@ -18,7 +18,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, CalledService, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.traffic.earlier_releases.names import calls_name
 
 _SERVICE_NAME = f"metadata.labels.{escape_key('kubernetes.io/service-name')}"
@@ -32,8 +32,8 @@ class _CallStep(Step):
     """A step for one Service, which several apps can call."""
 
     name_format = "{kind}:{side}/{namespace}/{service}"
-    shared = True
-    stays_if_changed = True
+    sharing = Sharing.WITH_APPS
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     object_kind: ClassVar[str] = "EndpointSlice"
     side: Side
     namespace: str
@@ -92,7 +92,7 @@ class OpenNodePorts(_CallStep):
 
     kind = "open-node-ports"
     object_kind = "Service"
-    undoes_nothing = True  # the Service is deleted, unless another app needs it
+    on_rollback = OnRollback.NOTHING  # the Service is deleted, unless another app needs it
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         """A Service that exists is not changed again, so the roles of an app that an earlier release has prepared are enough."""
@@ -184,7 +184,7 @@ class EndLeadingCalls(_CallStep):
     """In a rollback: deletes the EndpointSlice on Talos when no app needs it. A rollback of the called app creates it, and no undo knows that one."""
 
     kind = "end-leading-calls"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     verbs = ("get", "delete")
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:

@@ -8,7 +8,7 @@ from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.traffic.relays.objects import DIGEST_FIELD, own_pods
 from portkey_migrate.traffic.stand_ins.steps import StandIn
 
@@ -20,8 +20,8 @@ class Renew(StandIn):
     """Gives a Secret or a policy the content with which its step would create it now, or deletes a policy that is no longer needed."""
 
     kind = "renew"
-    shared = False
-    undoes_nothing = True
+    sharing = Sharing.NONE
+    on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None or self._creating.desired(Observation(None), context) is None:
@@ -39,7 +39,7 @@ class Update(Step):
 
     kind = "update"
     name_format = "{kind}:{object.system}/{object.kind}/{object.namespace}/{object.name}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     object: Ref
     fields: Fields | None
     creates: bool = False

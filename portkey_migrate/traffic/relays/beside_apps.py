@@ -10,7 +10,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, NOT_A_RELAY
 from portkey_migrate.core.cluster.workloads import REPLICAS
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, PodStart, Step
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.traffic.relays.objects import relay_pods
 from portkey_migrate.traffic.relays.steps import ActivateRelay, OfRelay
@@ -24,7 +24,7 @@ class ExcludeRelays(Step):
 
     kind = "exclude-relays"
     name_format = "{kind}:{side}/{namespace}/{budget}"
-    stays_if_changed = True
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     excludes: ClassVar[bool] = True
     side: Side
     namespace: str
@@ -52,7 +52,7 @@ class StopRelay(OfRelay):
 
     kind = "stop-relay"
     object_kind = "ReplicaSet"
-    stays_if_changed = True
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {REPLICAS: 0}
@@ -124,8 +124,8 @@ class EndBridge(BridgeToRelay):
     """Deletes that slice when the app is ready."""
 
     kind = "end-bridge"
-    undoes_nothing = True
-    ends_waiting = True
+    on_rollback = OnRollback.NOTHING
+    pod_start = PodStart.ENDS_WAITING
     settle: float = 0.0  # seconds that it waits afterwards, as a switch does
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:

@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTHORITY, ENTRANCE, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.traffic.relays import objects
 
@@ -22,7 +22,7 @@ SIDES: tuple[Side, ...] = ("source", "target")
 class MakeOnce(Step):
     """Creates an object that several moves can need. If it exists, it stays as it is: another move may have switched it since."""
 
-    shared = True
+    sharing = Sharing.WITH_APPS
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     side: Side
 
@@ -103,7 +103,7 @@ class MakeDetour(MakeEntranceService):
     """Opens a second node port, at which each node leads to the entrance. Relays use it if that runs only on nodes that they do not know."""
 
     kind = "entrance-detour"
-    undoes_nothing = True  # it ends with the namespace, which a move of an earlier release may delete
+    on_rollback = OnRollback.NOTHING  # it ends with the namespace, which a move of an earlier release may delete
     traffic_policy: ClassVar[str] = "Cluster"
 
     def ref(self, context: Context) -> Ref:

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finish
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.traffic.relays.discovery import service_selects
 from portkey_migrate.traffic.relays.steps import ONLY_RELAYS, has_switched
 
@@ -23,8 +23,8 @@ _REVISIONS = ("pod-template-hash", "controller-revision-hash")
 
 class _OfService(Step):
     name_format = "{kind}:{side}/{namespace}/{service}"
-    exclusive = True
-    stays_if_changed = True
+    sharing = Sharing.IN_TURNS
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     side: Side
     namespace: str
     service: str
@@ -37,7 +37,7 @@ class SelectOnlyApp(_OfService):
     """Keeps a relay that becomes active out of a Service, by a label that all its Pods have. So its endpoints change only once, later."""
 
     kind = "select-only-app"
-    undoes_any_value = True
+    on_rollback = OnRollback.UNDO_UNLESS_DELETED
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         if observed.object is None:
@@ -74,7 +74,7 @@ class SelectOnlyRelays(_OfService):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """The label of `SelectOnlyApp` does not return."""
-        return () if self.undoes_nothing else (Change(change.ref, {ONLY_RELAYS: ACTIVE}, {ONLY_RELAYS: None}),)
+        return (Change(change.ref, {ONLY_RELAYS: ACTIVE}, {ONLY_RELAYS: None}),) if self.on_rollback.has_undo else ()
 
     def was_one_change(self, context: Context) -> bool:
         """Whether the Service went from the app alone to the relays alone."""
@@ -96,7 +96,7 @@ class RestoreSelector(SelectOnlyRelays):
     """Gives the Service its own selector back."""
 
     kind = "restore-selector"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {ONLY_RELAYS: None}

@@ -17,7 +17,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, e
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, PodStart, Retry, Step
 from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
@@ -131,8 +131,7 @@ class MakeRelay(OfRelay, MakeOnce):
 
 
 class _Switch(OfRelay):
-    stays_if_changed = True  # only a deleted object stays, see `undoes_any_value`
-    undoes_any_value = True
+    on_rollback = OnRollback.UNDO_UNLESS_DELETED
     #: Seconds that it waits afterwards. No object shows when each kube-proxy and ingress controller has followed a change.
     settle: float = 0.0
     effect: str = ""
@@ -179,8 +178,8 @@ class ActivateRelay(_Switch):
 
     kind = "activate-relay"
     object_kind = KIND
-    repeats = True
-    ends_waiting = True
+    retry = Retry.IN_PARTS
+    pod_start = PodStart.ENDS_WAITING
     states: ClassVar[tuple[str, str]] = (STANDBY, ACTIVE)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -240,7 +239,7 @@ class LeadBack(OfRelay):
     """Lets a closed `pm-to` select the relay beside it, which carries the connections that wait there back to the cluster from which they came."""
 
     kind = "lead-back"
-    stays_if_changed = True
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return ActivateRelay("source", self.relay).name in recorded_changes
@@ -275,7 +274,7 @@ class EndLeadBack(LeadBack):
     """Closes that `pm-to` again, so that a relay on standby leads nowhere."""
 
     kind = "end-lead-back"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def _change(self) -> Change:
         return super()._change().inverse

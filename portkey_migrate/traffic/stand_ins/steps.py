@@ -17,7 +17,7 @@ from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.core.steps import Step, decode_step
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, decode_step
 from portkey_migrate.traffic.relays.entrance import MakeEntranceSecret
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandbyPolicy, MakeToPolicy
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService
@@ -73,8 +73,8 @@ class StandIn(Step):
     """Runs a step that creates an object of a relay, unless the object exists: its app may have begun its own move since this row was recorded."""
 
     kind = "stand-in"
-    shared = True
-    stays_if_changed = True
+    sharing = Sharing.WITH_APPS
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     verbs = _VERBS
     step: Mapping[str, Any]  # as the journal stores it
 
@@ -96,7 +96,7 @@ class StandIn(Step):
         return self._creating.sent_only(context)
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return () if self.undoes_nothing else _deletion(change, context)
+        return _deletion(change, context) if self.on_rollback.has_undo else ()
 
 
 class StandInCopy(StepOnTalos):
@@ -104,8 +104,8 @@ class StandInCopy(StepOnTalos):
 
     kind = "stand-in-copy"
     name_format = "stand-in:target/{object_kind}/{namespace}/{object}"
-    shared = True
-    stays_if_changed = True
+    sharing = Sharing.WITH_APPS
+    on_rollback = OnRollback.UNDO_UNLESS_CHANGED
     verbs = _VERBS
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
@@ -135,7 +135,7 @@ class ReturnToStandIn(Step):
 
     kind = "return-to-stand-in"
     name_format = "{kind}:target/{namespace}/{service}"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
     namespace: str
     service: str
 

@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from portkey_migrate.core.steps import Retry
 from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
 from tests.support.toy_moves import REQUESTS_OF_A_MOVE, VALUES_AFTER_MOVE, Harness, advance, harness, rollback, run_until_done
 from tests.support.toy_system import Make
@@ -52,7 +53,7 @@ def test_repeated_rollback_completes_after_two_faults(harness: Harness, first: s
 
 @pytest.mark.parametrize("is_deleted_soon", [False, True])
 def test_object_that_is_deleted_soon_outlasts_a_late_request_for_it(harness, monkeypatch, is_deleted_soon):
-    monkeypatch.setattr(Make, "is_deleted_soon", is_deleted_soon)
+    monkeypatch.setattr(Make, "retry", Retry.AND_OUTWAIT if is_deleted_soon else Retry.AS_RECORDED)
     harness.toy.faults, harness.toy.delay_in_reads = {0: "kill-late"}, 50
     run_until_done(harness, advance("committed"))
     assert (harness.clock.monotonic() >= SERVER_TIMEOUT) == is_deleted_soon

@@ -82,7 +82,7 @@ def overwrite_recorded_change(patch: pytest.MonkeyPatch) -> None:
     original = writer.Journal.done
 
     def done(self: writer.Journal, row: Row, change: Change | None, *arguments: Any) -> Row:
-        if change is not None and row.change not in (None, change) and not step_of(stored_items.from_data(row.item)).repeats:
+        if change is not None and row.change not in (None, change) and not step_of(stored_items.from_data(row.item)).retry.is_in_parts:
             values = {"change": change_text(change), "undo": undo_text((change.inverse,))}
             self._commits.hold(update(Rows).filter_by(transition=row.transition, n=row.n), values)
         return original(self, row, change, *arguments)

@@ -8,7 +8,7 @@ from portkey_migrate.core import recipes
 from portkey_migrate.core.items import Confirm, Item, Question
 from portkey_migrate.core.model import STOPPED_NODE, Change, Node, NodeInventory, Ref, Task
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.machines.talos.steps import ApplyConfig, Bootstrap
 from portkey_migrate.moves import methods
 
@@ -64,9 +64,9 @@ def test_machine_without_proxmox_is_switched_by_the_operator() -> None:
 def test_k3s_is_only_overwritten_after_a_typed_confirmation() -> None:
     """Without another disk for Talos, the machine cannot return."""
     items = items_without_proxmox("")
-    final = next(n for n, item in enumerate(items) if isinstance(item, Step) and item.one_way)
+    final = next(n for n, item in enumerate(items) if isinstance(item, Step) and item.on_rollback is OnRollback.IMPOSSIBLE)
     assert any(isinstance(item, Confirm) and item.typed for item in items[:final])
-    assert not any(isinstance(item, Step) and item.one_way for item in items_without_proxmox("/dev/sdb"))
+    assert not any(isinstance(item, Step) and item.on_rollback is OnRollback.IMPOSSIBLE for item in items_without_proxmox("/dev/sdb"))
 
 
 def test_server_joins_through_another_one_before_it_starts() -> None:

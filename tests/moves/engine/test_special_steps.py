@@ -11,7 +11,7 @@ from portkey_migrate.core.errors import MigrateError, NeedsOperator, Refused, Un
 from portkey_migrate.core.items import Recipe, Undo
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL
 from tests.support import toy_system
@@ -25,7 +25,7 @@ class Drain(Step):
     """Evicts the Pods of a node. Each call evicts one."""
 
     kind: ClassVar[str] = "toy-drain"
-    repeats: ClassVar[bool] = True
+    retry = Retry.IN_PARTS
 
     @property
     def name(self) -> str:
@@ -43,7 +43,7 @@ class Drain(Step):
 
 class RemoveMember(toy_system.Put):
     kind: ClassVar[str] = "toy-remove-member"
-    one_way: ClassVar[bool] = True
+    on_rollback = OnRollback.IMPOSSIBLE
 
     @property
     def name(self) -> str:
@@ -89,7 +89,7 @@ def test_repeated_step_ends_when_nothing_is_left(node: Harness, fault: str, requ
 @pytest.mark.parametrize("waits", [False, True])
 def test_only_a_step_that_asks_for_it_waits_after_a_conflict(node: Harness, monkeypatch: pytest.MonkeyPatch, *, waits: bool) -> None:
     """An eviction waits for a disruption budget. The switch of a relay runs in a downtime, and only has to read its Pod again."""
-    monkeypatch.setattr(Drain, "waits_after_conflict", waits)
+    monkeypatch.setattr(Drain, "retry", Retry.IN_PARTS_WITH_PAUSES if waits else Retry.IN_PARTS)
     node.toy.before_send = {0: lambda: node.toy.objects.update({NODE: ({"pods": PODS}, "changed", "u2")})}
     began = node.clock.at
     assert run_until_done(node, advance("prepared")).state == "prepared"

@@ -19,6 +19,7 @@ from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_ke
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
+from portkey_migrate.core.steps import OnRollback, Retry
 
 COPY_APPLICATIONS = "copy-applications"
 _SECRET_TYPE = "argocd.argoproj.io/secret-type"  # noqa: S105 - the name of a label
@@ -29,8 +30,8 @@ class CopyToArgoCd(StepOnTalos):
 
     kind = "argocd-copy"
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
-    undoes_nothing = True
-    renews_sent_only = True
+    on_rollback = OnRollback.NOTHING
+    retry = Retry.RENEWED
     verbs: ClassVar[tuple[str, ...]] = ("get", "create")
 
     def ref(self, context: Context) -> Ref:

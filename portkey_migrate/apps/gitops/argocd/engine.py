@@ -31,7 +31,7 @@ from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.steps import Step
+from portkey_migrate.core.steps import Sharing, Step
 from portkey_migrate.core.text import listed
 
 # ---- steps ----
@@ -50,7 +50,7 @@ class PauseSync(Step):
 
     kind = "pause-sync"
     name_format = "pause-sync:{side}/{application}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     side: Side
     application: str
 
@@ -74,7 +74,7 @@ class ResumeSync(Step):
 
     kind = "resume-sync"
     name_format = "resume-sync:target/{application}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     timeout = 180.0
     application: str
 
@@ -118,7 +118,7 @@ class StagedSync(Step):
 
     kind = "staged-sync"
     name_format = "staged-sync:target/{application}"
-    exclusive = True  # a second operation would replace this one
+    sharing = Sharing.IN_TURNS  # a second operation would replace this one
     timeout = 180.0
     application: str
 

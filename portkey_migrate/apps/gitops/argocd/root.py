@@ -15,7 +15,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.core.text import shell_word
 
 #: With this field, Argo CD reads single files and ignores kustomization.yaml.
@@ -38,8 +38,7 @@ class MakeRootApplication(_RootStep):
     """Gives Talos a root Application that applies only the marker of its folder, and lets it look for commits now."""
 
     kind = "argocd-root"
-    stays = True
-    undoes_nothing = True
+    on_rollback = OnRollback.STAYS
     verbs = ("get", "create", "patch")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:

@@ -22,7 +22,7 @@ from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
-from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import listed, shell_line
 
 FOLDER_KINDS = (KUSTOMIZATION, RELEASE, "GitRepository")
@@ -54,7 +54,7 @@ class FetchSource(StepOnTalos):
     """Lets Flux look for commits now, and not after the source's interval."""
 
     kind = "flux-fetch"
-    undoes_nothing = True
+    on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is None:
@@ -66,8 +66,7 @@ class MakeRoot(StepOnTalos):
     """Gives Talos a root Kustomization that applies only the marker of its folder."""
 
     kind = "flux-root"
-    stays = True
-    undoes_nothing = True
+    on_rollback = OnRollback.STAYS
     verbs = ("get", "create", "patch")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -86,8 +85,7 @@ class GiveInlineSettings(StepOnTalos):
     """Gives a Kustomization the variables and patches that its file lacks. Git must not create it without them. It changes no running app."""
 
     kind = "flux-inline-settings"
-    stays = True
-    undoes_nothing = True
+    on_rollback = OnRollback.STAYS
     verbs = ("get", "create", "patch")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:

@@ -24,7 +24,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
-from portkey_migrate.core.steps import Step, inventory_of
+from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 
 _BROUGHT = f"metadata.annotations.{escape_key('portkey-migrate.io/brought')}"
@@ -38,9 +38,8 @@ class BringAlong(StepOnTalos):
 
     kind = "bring-along"
     name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
-    undoes_nothing = True
-    stays = True
-    exclusive = True
+    on_rollback = OnRollback.STAYS
+    sharing = Sharing.IN_TURNS
     verbs = ("get", "create", "patch")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
@@ -67,7 +66,7 @@ class KeepClaim(Step):
 
     kind = "flux-keep-claim"
     name_format = "{kind}:source/{namespace}/{claim}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     namespace: str
     claim: str
 
@@ -82,7 +81,7 @@ class _FluxStep(Step):
     """Changes a Kustomization or a HelmRelease."""
 
     name_format = "{kind}:{side}/{object_kind}/{object}"
-    shared = True
+    sharing = Sharing.WITH_APPS
     side: Side
     object_kind: str
     namespace: str

@@ -33,6 +33,7 @@ from portkey_migrate.core.cluster.names import (
     of_app,
 )
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
@@ -192,7 +193,7 @@ class LabelFence(Fence):
             return result
         # A rollback has to have an end. It still waits until the Pods of the app have ended.
         what = f"Pod starts cannot be blocked, because {missing} {name} was deleted"
-        again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        again = Fix("prepare the app again", back_to_planned(context.subject))
         return warn(what) if context.rolling_back else block(what, again)
 
     def admits_the_app(self, context: Context) -> bool:
@@ -305,7 +306,7 @@ def fences_are_in_place(context: Context) -> CheckResult:
     missing = [str(ref) for ref in dict.fromkeys(made) if context.get(ref).object is None]
     values = {"value": len(missing), "threshold": 0, "cluster": "both"}
     if missing:
-        again = f"migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        again = Fix(to_copy=back_to_planned(context.subject))
         return block(f"somebody has deleted {listed(missing)}, so the app has to be prepared again", again, **values)
     return ok("no part of a fence was deleted", **values)
 
@@ -328,7 +329,7 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
     ]
     if quotas:
         what = f"ResourceQuota {listed(quotas)} belongs to the move of another app, and blocks the Pods of this app too"
-        return block(what, "roll that app back first: migrate rollback app NAME --to planned", value=len(quotas), threshold=0, cluster="both")
+        return block(what, Fix("roll that app back first", "migrate rollback app NAME --to planned"), value=len(quotas), threshold=0, cluster="both")
     runs_on_both = context.app is not None and context.app.method == "stateless"
     if runs_on_both or inventory.fence("source") != BY_QUOTA:
         return ok("no quota blocks Pod starts on K3s", value=0, threshold=0, cluster="both")
@@ -339,7 +340,7 @@ def fence_blocks_only_its_app(context: Context) -> CheckResult:
     if not blocked:
         return ok(f"only the app runs in {listed(inventory.namespaces)}", **values)
     if inventory.has_namespace_fence:
-        again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        again = Fix("prepare the app again", back_to_planned(context.subject))
         return warn(f"an earlier release has prepared the app, and its quota will also block the Pods of {listed(blocked)}", again, **values)
     fix = "upgrade K3s to 1.30 or newer, or make these workloads members of the app"
     return block(f"K3s is older than 1.30, so a quota has to block Pod starts, and it would also block {listed(blocked)}", fix, **values)

@@ -17,6 +17,7 @@ from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import OnRollback, inventory_of
@@ -216,10 +217,10 @@ def images_are_equal(context: Context) -> CheckResult:
         on_target = f"has digest {digest(reference)[:19]}" if digest(reference) else "has no digest"
         different.append(f"{name}: the image on the target {on_target}, the source runs {runs[:19]}")
         is_in_git = inventory.deployed_by or inventory.applications
-        fixes.append(f"{'commit' if is_in_git else f'set for {name} on Talos'}: image: {wanted}")
+        fixes.append(FileEdit("commit", f"image: {wanted}") if is_in_git else Fix(f"set for {name} on Talos", f"image: {wanted}"))
     values: dict[str, Any] = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
     if not same and not different:
         return block("the target has no workload of the app: GitOps created none", cluster="target")
     if different:
-        return block("; ".join(different), "; ".join(fixes), **values)
+        return block("; ".join(different), fixes, **values)
     return ok(f"{len(same)} of {len(same)} images are the same as on the source", **values)

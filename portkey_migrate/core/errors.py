@@ -27,23 +27,85 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar
+from dataclasses import KW_ONLY, dataclass, field
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
+from portkey_migrate.core.hints import Hint
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from portkey_migrate.core.model.results import CheckResult
 
 SAFE_UNCHANGED = "Nothing was changed."
 
 
+class LogExcerpt(NamedTuple):
+    """The last lines of a container's log, without secrets. It must not be recorded."""
+
+    title: str
+    lines: tuple[str, ...] = ()
+    command: str = ""  # shows the log, if `migrate` may not read it
+
+
+class FailedMove(NamedTuple):
+    """What a message needs to say where the data is and whether users are down. The values are rows of the journal, which `core` cannot import."""
+
+    subject: Any
+    transitions: Sequence[Any]  # all of the subject
+    transition: Any  # the parked one, or the rollback. None: it has failed between two transitions
+    rows: Sequence[Any]  # of that transition
+    now: datetime
+
+
+@dataclass(frozen=True)
+class Holder:
+    """Who holds the lock, or held it last."""
+
+    who: str
+    host: str
+    pid: int
+    since: datetime  # when the lock was taken
+    doing: str = ""
+
+
+@dataclass(eq=False, repr=False)
 class MigrateError(Exception):
-    """What happened, why, what state things are in, and the next command."""
+    """What happened, why, what state things are in, and the next command. Code decides by the class and the fields, never by the sentences."""
 
     code: ClassVar[str] = "PKM-0001"
     exit: ClassVar[int] = 1
 
-    def __init__(self, what: str, *, why: str = "", safe: str = SAFE_UNCHANGED, hint: str = "", **data: Any) -> None:
-        super().__init__(what)
-        self.what, self.why, self.safe, self.hint = what, why, safe, hint
-        self.data: Mapping[str, Any] = data
-        self.down: Sequence[str] = ()  # one sentence for each app that is down; set when the error is shown
-        self.others: Mapping[str, MigrateError] = {}  # by subject: what else has failed in the same command
+    what: str
+    _: KW_ONLY
+    why: str = ""
+    safe: str = SAFE_UNCHANGED
+    hint: str | Hint | Sequence[str | Hint] = ""  # of several, the operator chooses one
+    check: str = ""  # the id of the check that has failed
+    result: CheckResult | None = None  # of that check, or of the verification of a step
+    step: str = ""  # the name of the row at which a transition has stopped
+    until: datetime | None = None  # when time alone ends a refusal
+    log_excerpts: Sequence[LogExcerpt] = ()
+    trace: str = ""  # of the lab's process
+    failed: MigrateError | None = None  # the error that has caused this rollback, or has stopped this move
+    move: FailedMove | None = None
+    down: Mapping[str, str] = field(default_factory=dict)  # a sentence for each app that is down; set when the error is shown
+    names_as_down: str = ""  # the subject of which its own sentences say that
+    others: Mapping[str, MigrateError] = field(default_factory=dict)  # by subject: what else has failed in the same command
+
+    @property
+    def hints(self) -> list[Hint]:
+        given = [self.hint] if isinstance(self.hint, (str, Hint)) else self.hint
+        return [Hint(hint) if isinstance(hint, str) else hint for hint in given if hint]
+
+    def proposes(self, argument: str) -> bool:
+        """Whether one of the next commands has this argument."""
+        return any(argument in hint.command.split() for hint in self.hints)
+
+    @property
+    def has_default_state(self) -> bool:
+        """Whether nobody has set `safe`. A caller that has changed something before the error then has to."""
+        return self.safe == SAFE_UNCHANGED
 
 
 class Usage(MigrateError):
@@ -58,10 +120,11 @@ class NoKubeconfig(Usage):
     code = "PKM-0203"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class PlanInvalid(Usage):
-    """`data['faults']`: a list of `file:line:column: message (got …)`."""
-
     code = "PKM-0210"
+    faults: Sequence[str] = ()  # each as `file:line:column: message (got …)`
+    undecided: Sequence[str] = ()  # those of them that only ask for a decision
 
 
 class Refused(MigrateError):
@@ -69,7 +132,7 @@ class Refused(MigrateError):
 
 
 class Blocked(Refused):
-    """A check failed. `data`: check, result."""
+    """A check failed."""
 
     code = "PKM-0342"
 
@@ -99,7 +162,7 @@ class OutsideWindow(Refused):
 
 
 class UnfinishedMove(Refused):
-    """Another move has to be completed first. `data`: subject, since (start of its outage, or None), parked."""
+    """Another move has to be completed first."""
 
     code = "PKM-0350"
 
@@ -110,10 +173,10 @@ class NoCopy(Refused):
     code = "PKM-0360"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class Locked(MigrateError):
-    """`data`: who, host, pid, since, doing."""
-
     code, exit = "PKM-0501", 5
+    holder: Holder | None = None
 
 
 class OtherJournal(Locked):
@@ -143,15 +206,17 @@ class NeedsOperator(MigrateError):
 
 
 class ExternalChange(NeedsOperator):
-    """An object has neither its old nor its new values: someone else has changed it. `data`: row, name, change, seen."""
+    """An object has neither its old nor its new values: someone else has changed it."""
 
     code = "PKM-0710"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class NotVerified(NeedsOperator):
-    """A step or a check of a transition did not succeed in time. `data`: row, name, check, result."""
+    """A step or a check of a transition did not succeed in time."""
 
     code = "PKM-0720"
+    declined: bool = False  # the row is a question, and the operator has said no
 
 
 class OutcomeUnknown(NeedsOperator):
@@ -160,10 +225,12 @@ class OutcomeUnknown(NeedsOperator):
     code = "PKM-0730"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class NotRestored(NeedsOperator):
-    """A restore could not find out what has happened to an app after the copy. `data`: can_be_stated."""
+    """A restore could not find out what has happened to an app after the copy."""
 
     code = "PKM-0740"
+    can_be_stated: bool = False  # the operator may say where the app runs
 
 
 class JournalUnusable(MigrateError):
@@ -190,8 +257,10 @@ class UnsafeFile(JournalUnusable):
     code = "PKM-0806"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class UntrustedJournal(JournalUnusable):
     code = "PKM-0807"
+    reason: str = ""  # a key of `journal/trust.py`
 
 
 # PKM-0808 refused a journal of format 1 in release d6c8758a. The code is not used again.
@@ -203,8 +272,11 @@ class CopyRefused(JournalUnusable):
     code = "PKM-0809"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class Unreachable(MigrateError):
     code, exit = "PKM-1001", 10
+    status: int = 0  # of HTTP, if the system has answered with a refusal
+    cluster: str = ""  # source or target, if that cluster could not be connected
 
 
 class JournalUnwritable(Unreachable):

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from enum import Enum, auto
 from operator import attrgetter
-from typing import Any, ClassVar, NamedTuple, dataclass_transform
+from typing import Any, ClassVar, dataclass_transform
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, UnknownName
+from portkey_migrate.core.errors import Blocked, LogExcerpt, UnknownName
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, effects
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
@@ -29,14 +29,6 @@ class _Dataclass:
 
     def __init_subclass__(cls) -> None:
         dataclass(frozen=True)(cls)
-
-
-class LogExcerpt(NamedTuple):
-    """The last lines of a container's log, without secrets. It must not be recorded."""
-
-    title: str
-    lines: tuple[str, ...] = ()
-    command: str = ""  # shows the log, if `migrate` may not read it
 
 
 class OnRollback(Enum):

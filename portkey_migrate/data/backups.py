@@ -30,6 +30,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import owner_of
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -40,9 +41,9 @@ KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
 _DAILY = "@daily"  # assumed for a ReplicationSource without a schedule that is understood
 _HOURS = {"y": 365 * 24, "m": 28 * 24, "d": 24, "h": 1}  # at least, in each unit of restic's durations
-_RETAIN = 'commit to its values: replicationSource: {retain: {last: "3", daily: 7, weekly: 4}}'
+_RETAIN = FileEdit("commit to its values", 'replicationSource: {retain: {last: "3", daily: 7, weekly: 4}}')
 _NEVER_BACKED_UP = "no backup by VolSync was found, so only this move keeps an earlier version of its data"
-_BACK_UP = "commit a ReplicationSource for the app"
+_BACK_UP = FileEdit("commit a ReplicationSource for the app")
 _REPOSITORY = "RESTIC_REPOSITORY"
 _OTHER_MOVER = "its mover is not restic"
 _FIRST_SYNC_WITHIN = 600.0  # seconds after the creation of a ReplicationSource (facts/volsync#first-sync)
@@ -84,7 +85,7 @@ def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckRes
     ended = value_at(source, "status.lastSyncTime")
     schedule = str(value_at(source, "spec.trigger.schedule") or "")
     limit = _oldest_allowed(schedule, datetime.fromisoformat(str(ended)) if ended else context.now())
-    fix = f"see the log of its mover Pod, and its status: kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml"
+    fix = Fix("see the log of its mover Pod, and its status", f"kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml")
     if not ended:
         return block("no backup has finished yet", fix, value="never", threshold=_in_hours(limit), cluster="source")
     age = context.now() - datetime.fromisoformat(str(ended))
@@ -128,7 +129,7 @@ def backup_is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> Che
     patch = ["patch", "replicationsource", ref.name, "--type=merge", "-p", '{"spec":{"trigger":{"manual":"again"}}}']
     again = ["# for another backup; remove `manual` when it has ended:", f"kubectl {text.shell_line(['-n', ref.namespace, *patch])}"]
     log = f"kubectl get replicationsource/{shell_word(ref.name)} -n {shell_word(ref.namespace)} -o jsonpath='{{.status.latestMoverStatus.logs}}'"
-    return result.changed(fix="\n".join([log, *again]))
+    return result.changed(fix=[Fix(to_copy=line) for line in (log, *again)])
 
 
 def _saved(source: Mapping[str, Any], side: str, *, new: bool) -> CheckResult:
@@ -214,7 +215,7 @@ def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any])
     return ok(f"only {ref.name} writes to the repository", **values)
 
 
-_OWN_REPOSITORY = "commit for the target, with another path for each cluster and claim: RESTIC_REPOSITORY: /repository/NAME-talos"
+_OWN_REPOSITORY = FileEdit("commit for the target, with another path for each cluster and claim", "RESTIC_REPOSITORY: /repository/NAME-talos")
 
 
 def _repository(context: Context, side: str, namespace: str, secret: str | None) -> str | None:

@@ -17,6 +17,7 @@ from portkey_migrate.apps.storage.ways import HOST_PATH, NFS, SMB, Ways, rbd_ima
 from portkey_migrate.apps.workloads.members import Workload, claims_of, replicated_claims
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import WORKLOADS
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Plan, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
@@ -118,7 +119,7 @@ def read_data(app: App, assignment: Assignment, workloads: Sequence[Workload], c
     folders = read_node_folders(app, workloads, context.plan, ways, copies=copies)
     if data == "none":
         if folders:
-            refuse(app, f"its method keeps no data, so {folders[0].folder} would not move", "phases/apps.yaml: method: handover")
+            refuse(app, f"its method keeps no data, so {folders[0].folder} would not move", FileEdit(to_copy="phases/apps.yaml: method: handover"))
         return {}
     mounted = ((workload.namespace, claim) for workload in workloads for claim in claims_of(workload))
     replicated = replicated_claims(assignment.apps[app.name].workloads, assignment)
@@ -150,7 +151,7 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
     name, there = f"{claim.namespace}/{claim.name}", assignment.objects.get(claim)
     if there is None or value_at(there, "status.phase") != "Bound":
         problem = "does not exist" if there is None else f"is {value_at(there, 'status.phase')}, not Bound"
-        fix = "" if there is None else f"if no Pod of the app needs it: phases/apps.yaml: leave-behind: [{claim}]"
+        fix = "" if there is None else Fix("if no Pod of the app needs it", f"phases/apps.yaml: leave-behind: [{claim}]")
         refuse(app, f"claim {name} {problem}", fix, check="claim-is-bound")
     found = volume_of(assignment, claim)
     settings = app.volumes.get(name, VolumeSettings())
@@ -162,7 +163,7 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
             fix = "bind its volume to a ReadWriteOnce claim of the same name: docs/volumes.md#access-modes"
             refuse(app, f"claim {name} is ReadWriteOncePod, so no Pod can copy it while the app runs", fix)
     elif way not in (DISK, way_without_copy(found)):
-        fix = f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}"
+        fix = FileEdit(to_copy=f"phases/apps.yaml: volumes: {{{name}: {way_without_copy(found) or COPY}}}")
         refuse(app, f"claim {name} is on {storage_of(found)}, so its way cannot be {way}", fix)
     elif settings.storage_class or settings.size:
         refuse(app, f"claim {name} is not copied, so it keeps its storage class and its size", "remove them from `volumes` in phases/apps.yaml")
@@ -190,11 +191,11 @@ def _volume(app: App, claim: ObjectKey, assignment: Assignment, ways: Ways, *, c
 def _refuse_wrong_copy(app: App, claim: str, volume: Mapping[str, Any], ways: Ways, *, copies: bool, is_stated: bool) -> None:
     if not copies:
         why = "the plan copies it" if is_stated else f"Talos cannot use its volume on {storage_of(volume)}"
-        refuse(app, f"claim {claim} needs a method that copies: {why}", "phases/apps.yaml: method: copy", check="claim-is-bound")
+        refuse(app, f"claim {claim} needs a method that copies: {why}", FileEdit(to_copy="phases/apps.yaml: method: copy"), check="claim-is-bound")
     if value_at(volume, "spec.volumeMode") == "Block":
         refuse(app, f"claim {claim} is a block device, and only files can be copied", check="claim-is-bound")
     if not is_stated and (others := ways.claims_with_the_same_files(volume)):
-        fix = f"serve the folder from a machine outside K3s, or for a separate copy: phases/apps.yaml: volumes: {{{claim}: copy}}"
+        fix = Fix("serve the folder from a machine outside K3s, or for a separate copy", f"phases/apps.yaml: volumes: {{{claim}: copy}}")
         refuse(app, f"claim {claim} has the same files as {', '.join(others)}, and a copy would separate them", fix)
 
 
@@ -211,7 +212,7 @@ def _refuse_copy_of_nothing(app: App, volumes: Sequence[Volume]) -> None:
     """The screens would warn of copies and of lost writes that do not happen."""
     method = "handover" if any(volume.way in (REBIND, DISK) for volume in volumes) else "shared"
     name = volumes[0].folder or f"{volumes[0].namespace}/{volumes[0].claim}"
-    fix = f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{name}: copy}}"
+    fix = FileEdit(to_copy=f"phases/apps.yaml: method: {method}, or to copy one: volumes: {{{name}: copy}}")
     refuse(app, "its method is copy, but none of its volumes is copied: Talos can use them where they are", fix)
 
 

@@ -15,6 +15,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
@@ -117,7 +118,7 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
     inventory, passes = inventory_of(context), []
     for volume in inventory.copied:
         if why := copies_of(context).why_lost(Pass(volume.namespace, volume.claim, "source", TIMED)):
-            again = f"start new Pods: migrate advance {context.subject.replace('/', ' ')}"
+            again = Fix("start new Pods", f"migrate advance {context.subject.replace('/', ' ')}")
             return block(f"the last pass of {volume.label} would have to read all files again, because {why}", again, cluster="both")
         result = context.results.get(f"copy-{TIMED}:source/{volume.label}")
         if result is None or "seconds" not in result.values:
@@ -188,7 +189,7 @@ def _against_limit(context: Context, total: float, parts: str) -> CheckResult:
         return block(
             f"the downtime would be about {duration(math.ceil(total))} ({parts}). With the limit of {as_in_a_plan(limit)}, `migrate` would roll back "
             f"after {duration(allowed)}",
-            f"phases/apps.yaml: outage: {as_in_a_plan(minutes * 60)}",
+            FileEdit(to_copy=f"phases/apps.yaml: outage: {as_in_a_plan(minutes * 60)}"),
             **values,
         )
     return ok(f"about {duration(math.ceil(total))}: {parts}", **values, **{EXPECTED_DOWNTIME: parts})

@@ -20,6 +20,7 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_on, owner_of, pod_spec, stopped_fields
+from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import Member, Ref, Side, Volume, matches, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
@@ -276,9 +277,9 @@ def folders_have_no_other_writers(context: Context) -> CheckResult:
     permitted, readers = (sorted({name for name, _, writes in users if writes is wanted}) for wanted in (True, False))
     values = {"value": len(writers), "threshold": 0, "cluster": "both"}
     if writers:
-        fix = [
+        fix: Fixes = [
             "add them to the members of the app, wait until their Pods have ended, or mount the folder there with readOnly: true",
-            f"if they may write side by side: phases/apps.yaml: concurrent-shares: [{', '.join(contested)}]",
+            Fix("if they may write side by side", f"phases/apps.yaml: concurrent-shares: [{', '.join(contested)}]"),
         ]
         return block(f"{', '.join(writers)} can also write to {', '.join(contested)}", fix, **values)
     who = f"the plan lets the app and {listed(permitted)} write" if permitted else "only the app writes"

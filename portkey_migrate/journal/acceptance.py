@@ -6,10 +6,9 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
-from portkey_migrate.core.errors import NotAJournal
+from portkey_migrate.core.errors import Holder, NotAJournal
 from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.journal import file, lock
-from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.read import holder_of, reading
 from portkey_migrate.journal.seal import Seal
 

@@ -17,6 +17,7 @@ from unicodedata import normalize
 import pyrage
 
 from portkey_migrate.core.errors import CopyRefused, Usage
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.journal import age_passphrase, state_files
 
@@ -104,7 +105,7 @@ def decrypt(encrypted: bytes, identity: bytes, passphrase: str, place: str) -> b
         return bytes(pyrage.decrypt(encrypted, [opened]))
     except (pyrage.DecryptError, OSError):  # a damaged part after the header is an error of reading
         raise CopyRefused(
-            _UNOPENED.format(place), why="It was changed after `migrate` stored it", hint="migrate state restore FILE (from a backup)"
+            _UNOPENED.format(place), why="It was changed after `migrate` stored it", hint=Hint("migrate state restore FILE", "from a backup")
         ) from None
 
 

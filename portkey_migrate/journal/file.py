@@ -69,7 +69,6 @@ def refuse_network(state: Path) -> None:
         raise Unreachable(
             f"{state} is on a network filesystem ({kind})",
             why="locks on it do not work between machines, and a sync may not reach the disk",
-            filesystem=kind,
         )
 
 
@@ -122,8 +121,6 @@ def read_metadata(path: Path, world: str | None) -> Mapping[str, str]:
         raise OtherEnvironment(
             f"{path} is the journal of another environment: {meta['world']}, this command uses {world}",
             why="a journal only describes the clusters of its own environment",
-            theirs=meta["world"],
-            ours=world,
         )
     return meta
 
@@ -166,7 +163,7 @@ def metadata_of(db: sqlite3.Connection, path: Path) -> Mapping[str, str]:
         what = f"{path} has format {schema}, and this version reads {formats.described()}"
         names = dict(db.execute("SELECT name, value FROM meta WHERE name IN ('made', 'upgraded')"))
         version = names.get("upgraded") or names.get("made", "a newer version")
-        raise NewerSchema(what, why=f"portkey-migrate {version} wrote it. Install that version or a newer one", schema=schema)
+        raise NewerSchema(what, why=f"portkey-migrate {version} wrote it. Install that version or a newer one")
     meta = dict(db.execute("SELECT name, value FROM meta"))
     if not {"lineage", "world"} <= meta.keys():
         raise NotAJournal(f"{path} is not a complete journal", why="its lineage or its environment is missing")

@@ -79,7 +79,7 @@ def converted(part: Part, stored: Mapping[str, Any]) -> dict[str, Any]:
     data = dict(stored)
     written = data.pop(_KEY, _UNNAMED)
     if written > CURRENT:
-        raise NewerSchema(f"the journal contains data of format {written}, and this version reads {described()}", schema=written)
+        raise NewerSchema(f"the journal contains data of format {written}, and this version reads {described()}")
     for older in range(written, CURRENT):
         if data and (older, part) in CONVERSIONS:
             data = CONVERSIONS[older, part](data)

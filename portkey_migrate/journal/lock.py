@@ -14,29 +14,17 @@ import json
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Final
 
-from portkey_migrate.core.errors import Locked
+from portkey_migrate.core.errors import Holder, Locked
 from portkey_migrate.journal import state_files
 
 NAME: Final = "lock"
 _WAIT_FOR_READERS: Final = 5.0  # seconds; a reader needs microseconds, unless a busy computer interrupts it
 _TRIES: Final = 200
-
-
-@dataclass(frozen=True)
-class Holder:
-    """Who holds the lock, or held it last."""
-
-    who: str
-    host: str
-    pid: int
-    since: datetime  # when the lock was taken
-    doing: str = ""
 
 
 def _read_holder(state: Path) -> Holder | None:
@@ -64,7 +52,7 @@ def locked_error(state: Path, row: Holder | None) -> Locked:
         "another operator is moving this cluster",
         why=f"{holder.who}@{holder.host} (pid {holder.pid}) since {holder.since:%Y-%m-%d %H:%M:%S} UTC{': ' if holder.doing else ''}{holder.doing}",
         hint="migrate status",
-        **vars(holder),
+        holder=holder,
     )
 
 

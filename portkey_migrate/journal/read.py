@@ -17,11 +17,10 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.errors import Holder, MigrateError
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH_TASK, NOWHERE, ROLLING, method_text
 from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import file, formats, lock, trust
-from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
 from portkey_migrate.journal.trials import RecordedTrial, latest_trials
 

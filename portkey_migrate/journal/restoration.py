@@ -8,11 +8,10 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
 
-from portkey_migrate.core.errors import JournalUnusable, NewerSchema, UnsafeFile
+from portkey_migrate.core.errors import Holder, JournalUnusable, NewerSchema, UnsafeFile
 from portkey_migrate.core.ports import Clock, Ids
 from portkey_migrate.core.syncing import sync_folder
 from portkey_migrate.journal import file, hmac_keys, lock, state_files, trust
-from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import load
 from portkey_migrate.journal.rows import Position

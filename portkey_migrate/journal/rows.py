@@ -19,6 +19,7 @@ from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.journal.formats import converted, decoded, stamped
+from portkey_migrate.journal.stored_texts import PURPOSES, Purpose, read_fixes
 
 Outcome = Literal["done", "rolled-back", "blocked", "parked"]
 Decoders = Mapping[str, Callable[[Any], Any]]  # by column: the function that turns a cell into the value of its field
@@ -66,7 +67,7 @@ def result_text(result: CheckResult | None) -> str | None:
     if result is None:
         return None
     ref = result.watch
-    data = dict(vars(result))
+    data = {**vars(result), "fixes": None, "fix": result.fix}
     data["watch"] = None if ref is None else [ref.system, ref.kind, ref.namespace, ref.name]
     return text(stamped({key: value for key, value in data.items() if value or key == "verdict"}))
 
@@ -86,7 +87,8 @@ def _result(stored: str) -> CheckResult:
     data = decoded("result", stored)
     if "watch" in data:
         data["watch"] = Ref(*data["watch"])
-    return CheckResult(**data)
+    fixes = read_fixes(data.pop("fix", ""))
+    return CheckResult(**data, fixes=fixes)
 
 
 def older_method_at_once(stored: str) -> str:
@@ -176,6 +178,10 @@ class Transition:
     def __post_init__(self) -> None:
         if method := older_method_at_once(self.method):
             vars(self).update(method=method, found={**self.found, "strategy": ALL_AT_ONCE} if self.found else {})
+
+    @property
+    def purpose(self) -> Purpose | None:
+        return PURPOSES.get(self.why)
 
     @property
     def strategy(self) -> str:

@@ -8,19 +8,16 @@ from typing import Any
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT
 from portkey_migrate.journal.rows import Transition
-
-#: `Transition.why` of the restore of K3s from VM snapshots, and of the transition with which each subject then returns to its state of that time.
-#: `Transition.of` is the transition that has taken the snapshots.
-RESTORES, REWINDS = "restores K3s from the snapshots of its VMs", "K3s was restored from snapshots"
+from portkey_migrate.journal.stored_texts import Purpose
 
 
 def in_effect(moves: Iterable[Transition]) -> list[Transition]:
     """The transitions of a subject without those that a restored K3s knows nothing of."""
     out: list[Transition] = []
     for move in moves:
-        if move.why == REWINDS and move.of is not None:
+        if move.purpose is Purpose.REWINDS and move.of is not None:
             out = [earlier for earlier in out if earlier.id < move.of]
-        elif move.why != RESTORES:
+        elif move.purpose is not Purpose.RESTORES:
             out.append(move)
     return out
 

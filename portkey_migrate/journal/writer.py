@@ -19,7 +19,7 @@ from sqlalchemy import Connection
 
 from portkey_migrate import __version__
 from portkey_migrate.core.cluster.names import key_prefix
-from portkey_migrate.core.errors import JournalUnusable, WrongCluster
+from portkey_migrate.core.errors import Holder, JournalUnusable, WrongCluster
 from portkey_migrate.core.model import Change, Direction, Plan, Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.ports import Clock, Ids
@@ -28,7 +28,7 @@ from portkey_migrate.journal.commit import Commits, Question, require_one_row
 from portkey_migrate.journal.earlier_releases.upgrade import upgrade
 from portkey_migrate.journal.forecasts import Forecast
 from portkey_migrate.journal.formats import stamped
-from portkey_migrate.journal.lock import Holder, is_held, locked_error
+from portkey_migrate.journal.lock import is_held, locked_error
 from portkey_migrate.journal.outages import is_down
 from portkey_migrate.journal.queries import Queries, T, rollback_recipe, subject
 from portkey_migrate.journal.read import holder_of
@@ -163,7 +163,7 @@ class Journal(Queries):
         if known is not None and not replace:
             if (known.uid, known.ca_sha256, known.verified) == (uid, ca_sha256, verified):
                 return known
-            raise WrongCluster(f"the {role} cluster is not the pinned one", why=f"its kube-system has uid {uid}, not {known.uid}", role=role)
+            raise WrongCluster(f"the {role} cluster is not the pinned one", why=f"its kube-system has uid {uid}, not {known.uid}")
         cells = {**vars(made), "at": when(made.at), "verified": int(verified)}
         statement, values = (statements.ADD_PIN, cells) if known is None else (statements.UPDATE_PIN, {**cells, "its_role": role})
         self._commits.write(lambda db: db.execute(statement, values))

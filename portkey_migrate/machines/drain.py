@@ -18,6 +18,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_r
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, is_of_longhorn, name_of
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.plan.times import next_opening
@@ -69,11 +70,12 @@ class Drain(_OfDrain):
         left = _left_on_node(change.ref, context).object or {}
         if left["blocked"]:
             names = ", ".join(left["blocked"])
-            return block(f"their disruption budgets forbid every eviction: {names}", f"kubectl get pdb -n {shell_word(names.partition('/')[0])}")
+            remedy = Fix(to_copy=f"kubectl get pdb -n {shell_word(names.partition('/')[0])}")
+            return block(f"their disruption budgets forbid every eviction: {names}", remedy)
         waiting = [*left["pods"], *left["ending"]]
         if not waiting and left.get("protected"):
             why = f"Longhorn protects {', '.join(left['protected'])} while {self.node} has an attached volume or a last replica"
-            fix = f"{SHOW_REPLICAS}\nIf no app needs a last replica any more, {ALLOW_THE_DRAIN}"
+            fix = Fix(to_copy=SHOW_REPLICAS), f"If no app needs a last replica any more, {ALLOW_THE_DRAIN}"
             return not_yet(why, None, "Longhorn to release the node", **{RETRY_AFTER: 2.0}).changed(fix=fix)
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
@@ -150,7 +152,8 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
         return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:
         apps = sorted({name for pod, _ in refused for name in apps_of_pod(context, "source", pod) or [str(pod["metadata"]["namespace"])]})
-        fix = f"nodes: {{{context.node.name}: {{accept-waiting: [{', '.join(apps)}]}}}} # in phases/migration.yaml, or move these apps first"
+        setting = f"nodes: {{{context.node.name}: {{accept-waiting: [{', '.join(apps)}]}}}}"
+        fix = Fix(to_copy=f"{setting} # in phases/migration.yaml, or move these apps first")
         return block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", fix, **values)
     if waiting:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
@@ -215,9 +218,8 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
     values: dict[str, Any] = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
     if alone:
         namespace, _, name = alone[0].partition("/")
-        return block(
-            f"no controller creates these Pods again: {', '.join(alone)}", f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}", **values
-        )
+        remedy = Fix(to_copy=f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}")
+        return block(f"no controller creates these Pods again: {', '.join(alone)}", remedy, **values)
     blocked = [
         (side, pod)
         for side in sides
@@ -226,7 +228,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
     ]
     if not context.key and (protected := [pod for _, pod in blocked if is_of_longhorn(pod)]):
         deployments = (f"deploy/{labels_of(pod).get('app')}" for pod in protected)
-        fix = shell_line(["kubectl", "-n", protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"])
+        fix = Fix(to_copy=shell_line(["kubectl", "-n", protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"]))
         return block(f"Longhorn lets these Pods go only if each has a second one: {listed([*map(name_of, protected)])}", fix, **values)
     if restarted := [(side, pod) for side, pod in blocked if not is_of_longhorn(pod)]:
         names = ", ".join(sorted(name_of(pod) for _, pod in restarted))
@@ -236,7 +238,8 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         except Blocked as error:
             return unknown(f"{why}. Their apps are not known: {error.what}", error.why, **values)
         if windows:
-            fix = f"nodes: {{{context.node.name}: {{restart-any-time: [{', '.join(windows)}]}}}} # in phases/migration.yaml, or wait for the window"
+            setting = f"nodes: {{{context.node.name}: {{restart-any-time: [{', '.join(windows)}]}}}}"
+            fix = Fix(to_copy=f"{setting} # in phases/migration.yaml, or wait for the window")
             return block(f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}", fix, **values)
         return warn(why, **values)
     return ok(f"{len(moving)} of {len(moving)} Pods have a controller", **values)

@@ -9,7 +9,6 @@ from typing import Any
 from portkey_migrate.apps.assignment.assignment import Assignment, assign
 from portkey_migrate.apps.assignment.objects import ClusterObjects, read_cluster
 from portkey_migrate.apps.assignment.reading import read_assignment, refuse
-from portkey_migrate.apps.assignment.selection import NOT_FOUND_FIXES
 from portkey_migrate.apps.fence_policy import with_fences
 from portkey_migrate.apps.network.route_addresses import current_address
 from portkey_migrate.apps.workloads.members import Workload, members_of, read_workloads
@@ -17,6 +16,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import MADE_BY, own_name, relay_name
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, Refused
+from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Host, Ref, Selector, matches
 from portkey_migrate.core.model.changes import ObjectKey
@@ -35,10 +35,10 @@ def refuse_if_moved_or_gone(app: App, context: Context) -> None:
         return
     assigned = on_k3s.apps[app.name]
     if context.has_target and "target" in context.identity and (running := _running(app, _on_talos(app, assigned.workloads, context))):
-        refuse(app, f"it runs on Talos already ({_named(running)}), and not on K3s", f"migrate adopt app {app.name}")
-    if not assigned.workloads and assigned.problems and all(problem.fix in NOT_FOUND_FIXES for problem in assigned.problems):
-        what, fix = assigned.problems[0]
-        refuse(app, f"it does not exist any more on K3s: {what}", f"{fix}, or if it was deleted: migrate forget app {app.name}")
+        refuse(app, f"it runs on Talos already ({_named(running)}), and not on K3s", Fix(to_copy=f"migrate adopt app {app.name}"))
+    if not assigned.workloads and assigned.problems and all(problem.is_not_found for problem in assigned.problems):
+        what, fix, _ = assigned.problems[0]
+        refuse(app, f"it does not exist any more on K3s: {what}", Fix(f"{fix}, or if it was deleted", f"migrate forget app {app.name}"))
 
 
 def refuse_unless_gone(app: App, recorded: AppInventory | None, context: Context, *, is_on_talos: bool) -> None:
@@ -74,7 +74,7 @@ def read_adopted(app: App, context: Context) -> AppInventory:
     problems = on_talos.apps[app.name].problems
     if problems or not _running(app, on_talos):
         why = f"on Talos, {problems[0].what}" if problems else "all its workloads are stopped there"
-        raise Refused(f"{app.name} does not run on Talos as it did on K3s", why=why, hint=f"migrate adopt app {app.name} (when it does)")
+        raise Refused(f"{app.name} does not run on Talos as it did on K3s", why=why, hint=Hint(f"migrate adopt app {app.name}", "when it does"))
     workloads = _workloads(app, on_talos)
     hosts = read_hosts(app, on_talos, workloads, _as_if_talos_were_k3s(context))
     of_k3s = read_hosts(app, on_k3s, _workloads(app, on_k3s), context) if on_k3s is not None else ()

@@ -17,6 +17,7 @@ from portkey_migrate.apps.network.routes import ANY_HOST
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
@@ -54,10 +55,10 @@ class Name:
         wrong = ", ".join(address for address, holder in self.sides.items() if holder not in (side, ""))
         return f"{self.name} from {wrong} to {self.served_at[side] or f'the ingress controller of {CLUSTERS[side]}'}"
 
-    def remedy(self, side: Side) -> str:
+    def remedy(self, side: Side) -> Fix:
         """How the operator leads it to a cluster."""
         verb = "advance" if side == "target" else "rollback"
-        return f"migrate {verb} task {self.moved_by}" if self.moved_by else f"change in DNS {self.change_to(side)}"
+        return Fix(to_copy=f"migrate {verb} task {self.moved_by}") if self.moved_by else Fix(f"change in DNS {self.change_to(side)}")
 
 
 def address_task(context: Context) -> tuple[str, bool]:
@@ -229,7 +230,7 @@ def _changes(names: Sequence[Name], side: Side, most: int = _SHOWN) -> str:
     return listed([name.change_to(side) for name in names], most)
 
 
-def _fix(names: Sequence[Name], side: Side) -> list[str]:
+def _fix(names: Sequence[Name], side: Side) -> list[str | Fix]:
     wait = "" if all(name.moved_by for name in names) else "wait until the old records have expired, and "
     return [*dict.fromkeys(name.remedy(side) for name in names), f"then {wait}run the command again"]
 

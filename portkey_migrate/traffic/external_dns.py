@@ -12,6 +12,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.workloads import is_on
+from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
@@ -77,7 +78,7 @@ def dns_has_one_owner(context: Context) -> CheckResult:
     both = sorted(source if _NO_REGISTRY in target else target if _NO_REGISTRY in source else source & target)
     values |= {"value": len(both), "threshold": 0, "cluster": "both"}
     if both and not _excluded(context):
-        fix = "commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation"
+        fix = FileEdit("commit to the target: turn external-dns off, set another txtOwnerId, or exclude the app's routes with the annotation")
         return block(f"external-dns uses the same owner id on both clusters: {', '.join(both)}", fix, **values)
     if both:
         return ok(f"both clusters use the owner id {', '.join(both)}, but the app's routes on the target are excluded", **values)

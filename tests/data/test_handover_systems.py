@@ -134,7 +134,7 @@ def test_volume_that_is_not_an_rbd_image_is_rejected(clusters: Clusters) -> None
     clusters.source.get("PersistentVolume", "pvc-1", "")["spec"]["csi"]["driver"] = "driver.longhorn.io"
     with pytest.raises(Blocked, match="Talos cannot use its volume on longhorn") as error:
         read_inventory(APP, clusters.context(), "same-volume")
-    assert error.value.data["check"] == "claim-is-bound"
+    assert error.value.check == "claim-is-bound"
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ def test_image_name_with_shell_syntax_is_rejected_before_any_command(clusters: C
     clusters.ceph.watchers = clusters.ceph.image_id = lambda *_, **__: pytest.fail("no command is run")
     with pytest.raises(Blocked, match=f"PersistentVolume pvc-1 has the (image|pool) name '{shown}'") as error:
         read_inventory(APP, clusters.context(), "same-volume")
-    assert error.value.data["check"] == "image-names-are-plain"
+    assert error.value.check == "image-names-are-plain"
 
 
 def test_volumes_of_a_stateless_app_are_not_read(clusters: Clusters) -> None:

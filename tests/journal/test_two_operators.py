@@ -42,7 +42,7 @@ def test_second_process_does_not_wait_for_the_lock(journal: Journal, state: Path
         try:
             opened()
         except Locked as error:
-            print(error.exit, error.data["who"], error.data["host"], error.data["pid"])
+            print(error.exit, error.holder.who, error.holder.host, error.holder.pid)
     """
     out, _ = start_process(code, state).communicate()
     assert out == "5 anna ws-12 4411\n"
@@ -82,7 +82,7 @@ def test_writer_that_loses_the_race_for_the_lock_names_the_winner(journal, open_
     monkeypatch.setattr(lock, "_WAIT_FOR_READERS", 0)
     with pytest.raises(Locked) as raised:
         open_journal(ids=FixedIds("bob", 7))
-    assert raised.value.data["who"] == "anna"
+    assert raised.value.holder.who == "anna"
 
 
 @pytest.mark.world("subprocess")

@@ -113,7 +113,7 @@ def test_app_without_its_workload_is_rejected(clusters: Clusters) -> None:
     clusters.source.objects.pop(DEPLOYMENT)
     with pytest.raises(Blocked, match="namespace speedtest has no workload named speedtest") as caught:
         read_inventory(APP, clusters.context(), "none")
-    assert (caught.value.data["check"], caught.value.exit) == ("app-is-as-planned", 3)
+    assert (caught.value.check, caught.value.exit) == ("app-is-as-planned", 3)
 
 
 def test_app_without_an_ingress_is_accepted(clusters: Clusters) -> None:

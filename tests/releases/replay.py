@@ -96,7 +96,7 @@ def operator_at(point, work, monkeypatch):
         try:
             lab = stack.enter_context(processes.lab(lambda: _replayed_world(point, work), work / "lab", state))
         except processes.LabEnded as error:
-            raise AssertionError(f"The requests of {point} cannot be replayed:\n{error.data['trace']}") from None
+            raise AssertionError(f"The requests of {point} cannot be replayed:\n{error.trace}") from None
         folder = Path(lab.path).parent
         shutil.copytree(work / "operator", folder / "operator", dirs_exist_ok=True)
         for name in ("kubeconfig", "settings.yaml"):  # as before the first request: they do not name a cluster that `migrate` has created since

@@ -107,7 +107,7 @@ def test_each_method_and_warning_can_be_named(tmp_path):
 def test_fault_names_the_key_as_it_is_written(tmp_path, item, fault):
     with pytest.raises(errors.PlanInvalid) as raised:
         plan_with(tmp_path, do=[item])
-    (reported,) = raised.value.data["faults"]
+    (reported,) = raised.value.faults
     assert fault in reported
 
 

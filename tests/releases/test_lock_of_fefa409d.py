@@ -44,6 +44,6 @@ def test_this_version_is_refused_until_the_release_has_ended(tmp_path):
         assert lock.is_held(tmp_path)
         with pytest.raises(Locked) as refusal, lock.held(tmp_path, ANNA):
             pass
-        assert refusal.value.data["who"] == "bob"
+        assert refusal.value.holder.who == "bob"
         release.communicate("\n")
     assert not lock.is_held(tmp_path)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import NoReturn
 
@@ -10,6 +10,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment, assign
 from portkey_migrate.apps.assignment.objects import CLAIM, read_cluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import block
@@ -80,7 +81,7 @@ def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
 REFUSING_CHECK = "app-is-as-planned"  # the check id of the errors here; apps/workloads/running_app.py registers it
 
 
-def refuse(app: App, what: str, fix: str | Sequence[str] = "", check: str = REFUSING_CHECK) -> NoReturn:
+def refuse(app: App, what: str, fix: Fixes = "", check: str = REFUSING_CHECK) -> NoReturn:
     """The error with which discovery refuses an app that cannot be moved completely."""
     result = block(what, fix, cluster="source")
     raise Blocked(f"{app.name}: {what}", why=result.fix, check=check, result=result)

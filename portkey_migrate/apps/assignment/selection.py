@@ -10,6 +10,7 @@ from portkey_migrate.apps.assignment.deployers import kustomization_contents
 from portkey_migrate.apps.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
@@ -18,15 +19,14 @@ _BY_DEFAULT = ("Deployment", "StatefulSet", "CronJob")
 _OPERATED_BY_DEFAULT = ("Alertmanager", "AutoscalingRunnerSet", "MariaDB")
 _LIST_THEM = "list the app's workloads as members in phases/apps.yaml"
 _SEE_INVENTORY = "correct `select` in phases/apps.yaml; `migrate inventory` lists all workloads"
-#: The fixes of the problems in which the plan names something that K3s does not have.
-NOT_FOUND_FIXES = (_LIST_THEM, _SEE_INVENTORY)
 
 
 class Problem(NamedTuple):
     """Why an app of the plan cannot be moved as it is written there."""
 
     what: str
-    fix: str = ""
+    fix: str | Fix = ""
+    is_not_found: bool = False  # the plan names something that K3s does not have
 
 
 @dataclass
@@ -102,10 +102,10 @@ class Selecting:
             if not found and not selector.names:
                 labels = ",".join(f"{label}={value}" for label, value in selector.labels.items())
                 what = f"namespace {selector.namespace} has no workload{f' with the labels {labels}' if labels else ''}"
-                selection.problems.append(Problem(what, _SEE_INVENTORY))
+                selection.problems.append(Problem(what, _SEE_INVENTORY, is_not_found=True))
             selection.workloads += [key for key in found if key in self._index.workloads]
         if not selection.workloads and not selection.problems and not app.members:
-            selection.problems.append(Problem("`select` names no workload", _SEE_INVENTORY))
+            selection.problems.append(Problem("`select` names no workload", _SEE_INVENTORY, is_not_found=True))
 
     def _named(self, selector: Selector, text: str, problems: list[Problem]) -> list[ObjectKey]:
         kind, _, name = text.rpartition("/")
@@ -114,7 +114,7 @@ class Selecting:
         else:
             found = [key for key in self._by_name.get(name, ()) if key.namespace == selector.namespace and key.kind != "Kustomization"]
         if not found:
-            problems.append(Problem(f"namespace {selector.namespace} has no {kind or 'workload'} named {name}", _SEE_INVENTORY))
+            problems.append(Problem(f"namespace {selector.namespace} has no {kind or 'workload'} named {name}", _SEE_INVENTORY, is_not_found=True))
         return [self._workload_of(key) if key.kind in CONTROLLERS else key for key in found]
 
     def _whole_namespaces(self, app: App, namespaces: Sequence[str], selection: Selection) -> None:
@@ -124,10 +124,10 @@ class Selecting:
         if not selection.workloads:
             missing, elsewhere = f"namespace {' and '.join(namespaces)} has no workload", self._namespaces_with(app.name)
             if elsewhere and elsewhere != list(namespaces):
-                fix = f"phases/apps.yaml: select: [{{namespace: {elsewhere[0]}, names: [{app.name}]}}]"
+                fix = FileEdit(to_copy=f"phases/apps.yaml: select: [{{namespace: {elsewhere[0]}, names: [{app.name}]}}]")
                 selection.problems.append(Problem(f"{missing}, but {', '.join(elsewhere)} has {app.name}", fix))
             else:
-                selection.problems.append(Problem(missing, _LIST_THEM))
+                selection.problems.append(Problem(missing, _LIST_THEM, is_not_found=True))
 
     def _member(self, name: str, app: App, namespaces: Sequence[str], problems: list[Problem]) -> Iterator[ObjectKey]:
         """The workload that `members` calls `name`. A chart with several workloads begins their names with that of the app."""
@@ -150,7 +150,7 @@ class Selecting:
                 Problem(f"{missing}, but {', '.join(elsewhere)} has", f"add that namespace to `select` of {app.name} in phases/apps.yaml")
             )
         else:
-            problems.append(Problem(missing, _LIST_THEM))
+            problems.append(Problem(missing, _LIST_THEM, is_not_found=True))
 
     def _workload_of(self, key: ObjectKey) -> ObjectKey:
         top = self._index.top(key)

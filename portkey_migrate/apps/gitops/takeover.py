@@ -14,6 +14,7 @@ from portkey_migrate.apps.platform.platforms import clusters_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.hints import CommitOfTalosFolder
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Ref, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -82,7 +83,7 @@ def git_has_the_folder(context: Context) -> CheckResult:
     problem = engine.progress(root) if root is not None else ok()
     words = f": {problem.message}" if problem.verdict == "block" else ""
     result = not_yet(f"{what}{words}", Ref("target", marker.kind, marker.namespace, ""), "your commit", **values, **_LOOK_AGAIN)
-    return result.changed(fix="run `migrate git`, then commit and push what it writes")
+    return result.changed(fix=CommitOfTalosFolder("run `migrate git`, then commit and push what it writes"))
 
 
 @check(for_tasks=True, real_case=_REAL_CASE, reads=("target",), timeout=600.0, sources="facts/flux#results")

@@ -222,7 +222,7 @@ def readable(context: Context, side: str, kind: str) -> Sequence[Manifest] | Non
     except NotServed:
         return ()
     except Unreachable as error:
-        if not error.data.get("status"):
+        if not error.status:
             raise
         return None
 

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, workload_kind
 from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
@@ -98,6 +99,6 @@ def objects_are_as_prepared(context: Context) -> CheckResult:
     changes = changes_since_prepared(context)
     values = {"value": len(changes), "threshold": 0, "cluster": "both"}
     if changes:
-        again = f"change it back, or prepare it again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+        again = Fix("change it back, or prepare it again", back_to_planned(context.subject))
         return block(f"on K3s, since the app was prepared: {listed(changes)}", again, **values)
     return ok(f"{len(inventory.versions)} objects are as they were prepared", **values)

@@ -18,6 +18,7 @@ from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HEL
 from portkey_migrate.core.cluster.selectors import selector_keys
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Item, Undo
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
@@ -229,7 +230,7 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
     existing = sorted({f"{ref.kind} {ref.name}" for ref in refs if ref.namespace == namespace and _is_taken(context, ref)})
     values = {"value": len(existing), "threshold": 0, "cluster": "target"}
     if existing and any(context.pods(member.ref("target")) for member in inventory.members if member.namespace == namespace):
-        adopt = f"if you have moved it by hand, stop it on K3s, and then: migrate adopt {context.subject.replace('/', ' ')}"
+        adopt = Fix("if you have moved it by hand, stop it on K3s, and then", f"migrate adopt {context.subject.replace('/', ' ')}")
         return block(f"it runs on Talos already, and also on K3s: {', '.join(existing[:5])}", [adopt, "if that is another app, rename it"], **values)
     if existing:
         has_claim = any(name.startswith("PersistentVolumeClaim ") for name in existing)
@@ -256,7 +257,7 @@ def namespace_is_empty(context: Context) -> CheckResult:
 
 
 def _is_empty(context: Context, namespace: str) -> CheckResult:
-    delete = f"{kube_of(context, 'target').kubectl()} delete namespace {shell_word(namespace)}"
+    delete = Fix(to_copy=f"{kube_of(context, 'target').kubectl()} delete namespace {shell_word(namespace)}")
     watch = Ref("target", "ResourceQuota", namespace, "")
     try:
         contents = kube_of(context, "target").contents(namespace)
@@ -308,7 +309,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
         if secret is None or not {"tls.crt", "tls.key"} <= set(keys):
             what = "does not exist" if secret is None else f"has only the keys {', '.join(keys)}" if keys else "has no keys"
             values = {"value": ", ".join(keys), "threshold": "tls.crt, tls.key", "cluster": "source"}
-            return block(f"Secret {name} {what}", f"kubectl get certificate -n {shell_word(namespace)}", **values)
+            return block(f"Secret {name} {what}", Fix(to_copy=f"kubectl get certificate -n {shell_word(namespace)}"), **values)
     has = "has" if len(names) == 1 else "each have"
     return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
 
@@ -322,7 +323,10 @@ def secrets_are_there(context: Context) -> CheckResult:
     if missing:
         return block(
             f"missing on the source: {', '.join(missing)}",
-            [f"kubectl get externalsecret -n {shell_word(namespace)}" for namespace in sorted({name.partition("/")[0] for name in missing})],
+            [
+                Fix(to_copy=f"kubectl get externalsecret -n {shell_word(namespace)}")
+                for namespace in sorted({name.partition("/")[0] for name in missing})
+            ],
             **values,
         )
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)

@@ -24,6 +24,7 @@ from portkey_migrate.core.cluster.workloads import (
     pod_template_labels,
 )
 from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
@@ -62,7 +63,7 @@ class AppOnCluster:
             except NotServed:
                 continue
             except Unreachable as error:
-                if error.data.get("status") != HTTPStatus.FORBIDDEN:
+                if error.status != HTTPStatus.FORBIDDEN:
                     raise
                 self.unread.add(kind)
         return out
@@ -121,7 +122,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     inventory, (source, target) = inventory_of(context), (AppOnCluster(context, side) for side in CLUSTERS)
     filled = {ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes}
     mounted = source.used_by({key: found for key, found in source.own.items() if key in target.own}, CLAIM)
-    again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
+    again = Fix("prepare the app again", back_to_planned(context.subject))
     # The first releases recorded no claims of shares.
     if (inventory.owned or not inventory.shares) and (new := sorted(source.new_claims())):
         return block(f"K3s has got {listed(new)} since the app was prepared, and its data would not move", again, cluster="source")

@@ -10,6 +10,7 @@ from typing import Any
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.systems.kube import kube_of
@@ -34,7 +35,7 @@ def detect_distribution(context: Context, side: str) -> Distribution:
     try:
         nodes = [value_at(node, "status.nodeInfo") or {} for node in context.list(side, "Node")]
     except Unreachable as error:
-        if not error.data.get("status"):
+        if not error.status:
             raise
         return Distribution("", plain, f"its nodes cannot be read ({error.why})")
     kubelets = [_printable(node.get("kubeletVersion")) for node in nodes]
@@ -87,7 +88,7 @@ def _compare(context: Context) -> CheckResult:
         "cluster": "both",
     }
     if source == target:
-        return block(f"both contexts reach the cluster {source}", "use another context: migrate preflight --target-context NAME", **values)
+        return block(f"both contexts reach the cluster {source}", Fix("use another context", "migrate preflight --target-context NAME"), **values)
     if source_ca and source_ca == target_ca:
         # If both clusters announce the same virtual address, requests reach one or the other at random.
         return block("both contexts trust the same CA", "in each kubeconfig, use the address of a node, or one that only this cluster has", **values)
@@ -104,7 +105,7 @@ def _is_k3s(context: Context) -> CheckResult:
     runs = detect_distribution(context, "source")
     values = {"value": context.identity["source"][0], "threshold": "K3s", "source-version": runs.version, "cluster": "source"}
     if runs.kind not in ("", "k3s"):
-        return block(f"the source runs {runs.version}, not K3s", "use another context: migrate preflight --source-context NAME", **values)
+        return block(f"the source runs {runs.version}, not K3s", Fix("use another context", "migrate preflight --source-context NAME"), **values)
     if runs.problem:
         return warn(f"the source is not recognized as K3s: {runs.problem}", **values)
     return ok(f"the source runs {runs.version}; the target does not exist yet", **values)

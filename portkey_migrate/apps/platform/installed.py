@@ -72,7 +72,7 @@ def _running(release: ObjectKey, context: Context) -> ChartValues | None:
     except Blocked:
         return None
     except Unreachable as error:
-        if not error.data.get("status"):
+        if not error.status:
             raise
         return None
 

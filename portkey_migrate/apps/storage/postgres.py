@@ -11,6 +11,7 @@ from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, is_owned, is_primary_pod
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_at
 from portkey_migrate.core.model.changes import annotation_path, split_path
 from portkey_migrate.core.model.relays import OTHER_SIDE
@@ -148,7 +149,8 @@ def follows(context: Context, replica: Ref) -> CheckResult:
     failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and has_failed(job)]
     if failed:
         name = failed[0]["metadata"]["name"]
-        return block(f"the first copy of {replica.name} has failed", shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
+        fix = Fix(to_copy=shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
+        return block(f"the first copy of {replica.name} has failed", fix)
     try:
         received = _servers(context).position(_primary_pod(context, replica))
         sent = _servers(context).position(_primary_pod(context, _sender_of(replica)))
@@ -178,7 +180,7 @@ def is_complete(context: Context, replica: Ref) -> CheckResult:
         command = shell_line(
             ["kubectl", "annotate", "-n", replica.namespace, "clusters.postgresql.cnpg.io", replica.name, "cnpg.io/fencedInstances-"]
         )
-        fix = f"in a rollback, start it on Talos again, and repeat the rollback with --to prepared: {command}" if context.rolling_back else ""
+        fix = Fix("in a rollback, start it on Talos again, and repeat the rollback with --to prepared", command) if context.rolling_back else ""
         return _later(f"the replica of {replica.name} lacks the last transactions", "the replica").changed(fix=fix)
     return ok(f"the replica of {replica.name} has every transaction")
 
@@ -211,7 +213,7 @@ def _primary_pod(context: Context, cluster: Ref) -> Ref:
     named = value_at(context.get(cluster).object, "status.currentPrimary")
     primary = next((pod for pod in pods if (pod["metadata"]["name"] == named if named else is_primary_pod(pod))), None)
     if primary is None:
-        raise Unreachable(f"{cluster.name} has no primary Pod on the {cluster.system}", answered=True)
+        raise Unreachable(f"{cluster.name} has no primary Pod on the {cluster.system}")
     return Ref(cluster.system, "Pod", cluster.namespace, primary["metadata"]["name"])
 
 

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready, is_read
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW
 from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -76,7 +77,7 @@ def helper_pods_fit(context: Context) -> CheckResult:
         metadata, spec = {"annotations": {MADE_BY: "dry-run"}}, {"activeDeadlineSeconds": DEADLINE}
         refusal = reason_of(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec, amounts=OF_A_HELPER))
         if "quota: " in refusal or " usage per " in refusal:
-            fix = f"raise it until the app has moved: kubectl -n {shell_word(namespace)} edit resourcequotas,limitranges"
+            fix = Fix("raise it until the app has moved", f"kubectl -n {shell_word(namespace)} edit resourcequotas,limitranges")
             return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
 
@@ -198,9 +199,9 @@ def target_nodes_are_ready(context: Context) -> CheckResult:
     schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
     values = {"value": len(nodes) - len(down), "threshold": len(nodes), "cluster": "target"}
     if down:
-        return block(f"not Ready: {', '.join(down)}", f"kubectl describe node/{shell_word(down[0])}", **values)
+        return block(f"not Ready: {', '.join(down)}", Fix(to_copy=f"kubectl describe node/{shell_word(down[0])}"), **values)
     if not schedulable:
-        return block("no node of the target can run Pods" if nodes else "the target has no node", "kubectl uncordon NODE", **values)
+        return block("no node of the target can run Pods" if nodes else "the target has no node", Fix(to_copy="kubectl uncordon NODE"), **values)
     return ok(f"{len(nodes)} of {len(nodes)} Ready: {', '.join(sorted(node['metadata']['name'] for node in nodes))}", **values)
 
 
@@ -233,7 +234,7 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
 
 def _problems(context: Context, name: str, spec: Mapping[str, Any]) -> Iterator[CheckResult]:
     left_behind = folders_left_behind(context.app, context.plan) if context.app is not None else ()
-    set_zone = ["# in the app, replace the mount with:", f"env: [{{name: TZ, value: {context.plan.timezone}}}]"]
+    set_zone = file_lines("# in the app, replace the mount with:", f"env: [{{name: TZ, value: {context.plan.timezone}}}]")
     for volume in spec.get("volumes") or ():
         path = normpath(value_at(volume, "hostPath.path") or "/")
         if path == "/etc/localtime":
@@ -242,5 +243,7 @@ def _problems(context: Context, name: str, spec: Mapping[str, Any]) -> Iterator[
             yield block(f"{name} mounts {path}, and Talos has no time zones", set_zone)
         elif (_OF_OLD_SYSTEM.fullmatch(path) or not _ON_TALOS.fullmatch(path)) and path not in (*left_behind, *data_folders(spec)):
             instead = " (its socket is /run/containerd/containerd.sock)" if "/run/k3s/containerd" in path else ""
-            fix = ["# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"]
+            fix = file_lines(
+                "# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"
+            )
             yield block(f"{name} mounts {path}, which Talos does not have{instead}", fix)

@@ -26,6 +26,7 @@ from portkey_migrate.core.cluster.workloads import (
     wanted_pods,
     workload_kind,
 )
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, AppInventory, Database, Fields, Member, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import ReplicatedCluster
@@ -122,8 +123,8 @@ def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey
         if "." in key.kind:
             what = f"{key.kind} {key.namespace}/{key.name} is run by an operator that `migrate` cannot stop and start"
             stop = f"say in phases/apps.yaml how it is stopped, such as stop: {{{key.kind}: {{spec.replicas: 0}}}}"
-            refuse(app, what, f"{stop}. Or move it yourself, and add leave-behind: [{key}]")
-        fix = f"run it as a Deployment, or if the app does not need it: phases/apps.yaml: leave-behind: [{key}]"
+            refuse(app, what, Fix(f"{stop}. Or move it yourself, and add leave-behind", f"[{key}]"))
+        fix = Fix("run it as a Deployment, or if the app does not need it", f"phases/apps.yaml: leave-behind: [{key}]")
         refuse(app, f"{key.kind} {key.namespace}/{key.name} belongs to no Deployment, StatefulSet, DaemonSet or CronJob", fix)
     if workload_kind(key.kind).template or workload_kind(key.kind).creates:
         return [key]
@@ -137,7 +138,7 @@ def _refuse_operators_outside(app: App, assigned: AssignedApp, assignment: Assig
         is_outside = owner in assignment.index.workloads and owner.kind not in (*BUILT_IN, *OPERATOR_STOPS) and owner not in assigned.workloads
         if is_outside and assignment.places[owner].assignment not in ("platform", "left-behind"):
             what = f"its Secret {key.name} comes from the operator of {owner.kind} {owner.namespace}/{owner.name}, which does not move with it"
-            refuse(app, what, f"add it to `select` of {app.name} in phases/apps.yaml, or move it yourself: leave-behind: [{owner}]")
+            refuse(app, what, Fix(f"add it to `select` of {app.name} in phases/apps.yaml, or move it yourself", f"leave-behind: [{owner}]"))
 
 
 def members_of(workloads: Sequence[Workload]) -> tuple[Member, ...]:
@@ -182,27 +183,24 @@ def with_operators(app: App, inventory: AppInventory, workloads: Sequence[Worklo
 
 def _refuse_unmovable(app: App, workload: Workload, data: str) -> None:
     name = f"{workload.kind} {workload.namespace}/{workload.name}"
-    by_hand = f"move it yourself, then in phases/apps.yaml: leave-behind: [{workload.key}]"
+    by_hand = Fix("move it yourself, then in phases/apps.yaml", f"leave-behind: [{workload.key}]")
     if folders := node_folders(workload.pods):
         refuse(app, f"{name} uses the folder {folders[0]} of its node, and only its operator can change that", by_hand)
     if workload.kind != POSTGRES_CLUSTER:
         if data == "none" and any(volume.get("persistentVolumeClaim") for volume in workload.pods.get("volumes") or ()):
-            refuse(app, f"{name} mounts a claim, which its method does not move", "phases/apps.yaml: method: copy")
+            refuse(app, f"{name} mounts a claim, which its method does not move", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     elif app.strategy != ROLLING or app.installed:
         refuse(app, f"{name} moves by replication, for which K3s and Talos must run at the same time", by_hand)
     elif data != "copied":
-        refuse(app, f"{name} moves by replication, which needs a method that copies", "phases/apps.yaml: method: copy")
+        refuse(app, f"{name} moves by replication, which needs a method that copies", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     elif value_at(workload.object, "spec.replica"):
         refuse(app, f"{name} takes part in a replication of its own (`spec.replica`)", by_hand)
     elif value_at(workload.object, "spec.postgresql.synchronous") and value_at(workload.object, _DURABILITY) != "preferred":
         what = f"{name} confirms no write without a second instance, and Talos has only one at the switchover"
-        refuse(app, what, f"until the move is complete, set in the Cluster (in Git, if it is from there): {_DURABILITY}: preferred")
+        refuse(app, what, Fix("until the move is complete, set in the Cluster (in Git, if it is from there)", f"{_DURABILITY}: preferred"))
     elif is_off(workload.member):
-        refuse(
-            app,
-            f"{name} hibernates, so it cannot send its data",
-            shell_line(["kubectl", "annotate", "-n", workload.namespace, workload.kind, workload.name, "cnpg.io/hibernation-"]),
-        )
+        fix = Fix(to_copy=shell_line(["kubectl", "annotate", "-n", workload.namespace, workload.kind, workload.name, "cnpg.io/hibernation-"]))
+        refuse(app, f"{name} hibernates, so it cannot send its data", fix)
 
 
 def _replicated(workload: Workload, assignment: Assignment) -> ReplicatedCluster:

@@ -15,6 +15,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_template_labels
+from portkey_migrate.core.hints import file_lines
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
@@ -26,7 +27,7 @@ _LONGEST_PULL = 1800.0  # seconds
 _LASTING = 20.0
 _LOOK_AGAIN = 5.0  # seconds; an event does not change its Pod
 _LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
-_IMPORT = ["# push the image to a registry and name it in the workload,", "# or import the same archive on each node of Talos"]
+_IMPORT = file_lines("# push the image to a registry and name it in the workload,", "# or import the same archive on each node of Talos")
 
 # ---- steps ----
 

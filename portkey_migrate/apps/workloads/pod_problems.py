@@ -14,10 +14,10 @@ from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import FENCE
-from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.errors import LogExcerpt, NotServed, Unreachable
+from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.ports import System
-from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.core.text import shell_word, visible
 from portkey_migrate.systems.kube import kube_of
 
@@ -31,7 +31,7 @@ _RESTARTS = 3  # the kubelet pauses between them, so a container has then failed
 _KINDS = {"Deployment": "deployment", "StatefulSet": "statefulset"}
 
 
-def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> tuple[str, str]:
+def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) -> tuple[str, list[Fix]]:
     """The problem, and the commands that show more. Both are empty while a normal start would look the same."""
     not_ready = [pod for pod in pods if not is_ready(pod)]
     clock, key = context.clock.monotonic(), f"not-ready:{workload}"
@@ -42,10 +42,12 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     hanging = [text for pod in not_ready for text in hanging_containers(pod)] if listed is not None else []
     problems = [*dict.fromkeys([*(text for pod in not_ready for text in problems_of(pod)), *hanging]), *([event] if event else [])]
     if not problems and listed is None:
-        return "", ""
+        return "", []
     subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
     kubectl = _kubectl(context, workload)
-    return "; ".join(problems), f"{kubectl} describe {shell_word(subject)}\n{kubectl} logs {shell_word(subject)} --all-containers --tail=20"
+    describe, logs = f"{kubectl} describe {shell_word(subject)}", f"{kubectl} logs {shell_word(subject)} --all-containers --tail=20"
+    afterwards = f"{kubectl} events --for {shell_word(subject)}" if not_ready else describe
+    return "; ".join(problems), [LookAtPod(to_copy=describe, without_pod=afterwards), LookAtPod(to_copy=logs)]
 
 
 def _events_of_start(context: Context, workload: Ref, seconds: float) -> list[Mapping[str, Any]]:

@@ -14,6 +14,7 @@ from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import is_off, is_selected, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, matches, products, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
@@ -90,11 +91,12 @@ def source_is_serving(context: Context) -> CheckResult:
     if switched and len(switched) >= sum(not is_off(member) for member in inventory.members) and (by_hand := _moved_or_gone(context)) is not None:
         return by_hand
     if switched:
-        return block("; ".join(switched), f"change that back, or prepare it again: migrate rollback {context.subject} --to planned", **values)
+        return block("; ".join(switched), Fix("change that back, or prepare it again", f"migrate rollback {context.subject} --to planned"), **values)
     if not_ready and before_the_drain(context):
         return warn(f"{WAITS}. After the switchover, it can return only with that machine", **values)
     if not_ready:
-        return block("; ".join(not_ready), [f"kubectl get pods -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
+        fixes = [Fix(to_copy=f"kubectl get pods -n {shell_word(namespace)}") for namespace in inventory.namespaces]
+        return block("; ".join(not_ready), fixes, **values)
     if off := [f"{member.kind} {member.name}" for member in inventory.members if is_off(member)]:
         return warn(f"switched off on K3s, and not started on Talos: {', '.join(off)}", **values)
     return ok(f"{ready_pods} of {all_pods} Pods ready", **values)
@@ -107,11 +109,9 @@ def k3s_does_not_deploy_the_app(context: Context) -> CheckResult:
         annotations = value_at(context.get(member.ref("source")).object, "metadata.annotations") or {}
         if annotations.get("objectset.rio.cattle.io/owner-gvk", "").endswith("Kind=Addon"):
             addon = annotations.get("objectset.rio.cattle.io/owner-name", "")
-            fix = [
-                "# on each server, beside that file, in or below",
-                "# /var/lib/rancher/k3s/server/manifests:",
-                f"touch {shell_word(addon)}.yaml.skip",
-            ]
+            fix = file_lines(
+                "# on each server, beside that file, in or below", "# /var/lib/rancher/k3s/server/manifests:", f"touch {shell_word(addon)}.yaml.skip"
+            )
             return warn(f"K3s applies its manifest {addon} at each start, which can start {member.kind} {member.name} again", fix, cluster="source")
     return ok("no workload comes from K3s' folder of manifests", cluster="source")
 
@@ -120,9 +120,9 @@ def _moved_or_gone(context: Context) -> CheckResult | None:
     """What the operator has done with an app that K3s has stopped serving since it was prepared."""
     inventory, name = inventory_of(context), context.subject.partition("/")[2]
     if context.has_target and "target" in context.identity and pods_of(context, "target"):
-        return block("it runs on Talos already, and not on K3s", f"migrate adopt app {name}", cluster="target")
+        return block("it runs on Talos already, and not on K3s", Fix(to_copy=f"migrate adopt app {name}"), cluster="target")
     if not any(context.exists(member.ref("source")) for member in inventory.members):
-        return block("it does not exist any more on K3s", f"if it was deleted on purpose: migrate forget app {name}", cluster="source")
+        return block("it does not exist any more on K3s", Fix("if it was deleted on purpose", f"migrate forget app {name}"), cluster="source")
     return None
 
 

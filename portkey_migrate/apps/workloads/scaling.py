@@ -23,10 +23,11 @@ from portkey_migrate.core.cluster.workloads import (
     wanted_pods,
     workload_kind,
 )
+from portkey_migrate.core.errors import LogExcerpt
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.steps import LogExcerpt, OnRollback, PodStart, Sharing, Step
+from portkey_migrate.core.steps import OnRollback, PodStart, Sharing, Step
 from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
 
@@ -248,12 +249,12 @@ def _pods_match(change: Change, context: Context, replicas: int) -> CheckResult:
 
 def _starting(context: Context, workload: Ref, progress: str, watch: Ref, **values: Any) -> CheckResult:
     """The result for a workload whose Pods are not ready. It blocks if waiting for the limit would only lengthen the downtime."""
-    why, command = explain(context, workload, context.pods(workload))
+    why, looks = explain(context, workload, context.pods(workload))
     if workload.system == "target" and not context.rolling_back and (cause := _why_start_fails(context)):
-        return block(f"the app cannot start: {cause}", **values).changed(fix=command)
-    if workload.system == "source" and command and cannot_start(context.pods(workload)):  # there is no further cluster to go back to
-        return not_yet(f"{why}. See why: {command.splitlines()[-1]}", watch, "you to repair the app on K3s", **values).changed(fix=command)
-    return not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=command)
+        return block(f"the app cannot start: {cause}", looks, **values)
+    if workload.system == "source" and looks and cannot_start(context.pods(workload)):  # there is no further cluster to go back to
+        return not_yet(f"{why}. See why: {looks[-1]}", watch, "you to repair the app on K3s", **values).changed(fix=looks)
+    return not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=looks)
 
 
 def _why_start_fails(context: Context) -> str:

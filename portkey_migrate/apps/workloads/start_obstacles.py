@@ -13,6 +13,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
 from portkey_migrate.core.cluster.workloads import containers_of, is_selected, pod_spec
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
@@ -36,13 +37,16 @@ def _scalers(context: Context) -> Iterator[CheckResult]:
         scaler, name = context.get(ref).object, f"ScaledObject {ref.name} on {CLUSTERS[ref.system]}"
         annotations = value_at(scaler, "metadata.annotations") or {}
         if scaler and (annotations.get(_PAUSED) != "true" or f"{_PAUSED}-replicas" in annotations):
-            pause = _kubectl(context, ref, "annotate", "--overwrite", f"{_PAUSED}=true", f"{_PAUSED}-replicas-")
+            pause = Fix(to_copy=_kubectl(context, ref, "annotate", "--overwrite", f"{_PAUSED}=true", f"{_PAUSED}-replicas-"))
             yield block(f"{name} lets KEDA start and stop the app during its move", pause)
         elif scaler and ref.system == "target":
             yield warn(f"{name} stays paused until you remove its annotation {_PAUSED}, after the move")
     for member in inventory.members if is_prepared and not context.migration.reached(context.subject, "started") else ():
         if f"scale-up:target/{member.label}" not in context.changes and (replicas := replicas_now(context, member.ref("target"))):
-            stop = ["# pause what scales it on Talos, then:", _kubectl(context, member.ref("target"), "scale", "--replicas=0")]
+            stop = [
+                FileEdit(to_copy="# pause what scales it on Talos, then:"),
+                Fix(to_copy=_kubectl(context, member.ref("target"), "scale", "--replicas=0")),
+            ]
             yield block(f"something has scaled {member.kind} {member.name} to {replicas} on Talos, where it has to be stopped", stop)
 
 
@@ -66,7 +70,7 @@ def app_starts_without_its_hosts(context: Context) -> CheckResult:
             service = assignment.objects.get(ObjectKey("Service", host.namespace, host.service))
             if service and not is_selected(key.kind, assignment.objects.get(key, {}), service):
                 what = f"a setting of {key.kind} {key.name} names {host.name}, which answers only after the whole app has started"
-                fix = f"phases/apps.yaml: select: [{{namespace: {key.namespace}, names: [{key.name}]}}]"
+                fix = FileEdit(to_copy=f"phases/apps.yaml: select: [{{namespace: {key.namespace}, names: [{key.name}]}}]")
                 return warn(f"{what}. If it needs that host to start, the move fails: make it an app of its own", fix, cluster="source")
     return ok("no workload names a host that another one serves", cluster="source")
 
@@ -81,8 +85,8 @@ def awaited_jobs_are_on_target(context: Context) -> CheckResult:
         for job in _awaited_jobs(ObjectKey(member.kind, member.namespace, member.name), assignment):
             what = f"{member.kind} {member.name} names Job {job.name} and may wait for it, but that Job is not copied to Talos"
             if is_prepared and all(found["metadata"]["name"] != job.name for found in context.list("target", "Job", job.namespace)):
-                create = _kubectl(context, job.ref("target"), "create", f"--image={helper_image(context, STORAGE_TEST)}", "--", "true")
-                results.append(block(what, ["# create a Job of that name that does nothing:", create]))
+                create = Fix(to_copy=_kubectl(context, job.ref("target"), "create", f"--image={helper_image(context, STORAGE_TEST)}", "--", "true"))
+                results.append(block(what, [FileEdit(to_copy="# create a Job of that name that does nothing:"), create]))
             elif not is_prepared and str(job) not in (*inventory.owned, *inventory.shared):
                 results.append(warn(what, "once Talos has the namespace, create a Job of that name there"))
     return worst_of(results, ok("no Pod is known to wait for a Job that Talos lacks")).changed(values={"cluster": "both"})

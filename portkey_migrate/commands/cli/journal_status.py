@@ -42,12 +42,12 @@ def page_of(home: str | None, state: str | None, subject: str = "", *, utc: bool
     return SubjectPage(report, found)
 
 
-def down_apps(home: str | None, state: str | None, *, utc: bool = False) -> list[str]:
+def down_apps(home: str | None, state: str | None, *, utc: bool = False) -> dict[str, str]:
     """A sentence for each app that is down now. It is added to another result, so errors of the journal are left out."""
     try:
         return read(home, state, utc=utc).down()
     except (MigrateError, OSError):
-        return []
+        return {}
 
 
 def known_names(home: str | None, state: str | None) -> list[str]:

@@ -14,8 +14,7 @@ from portkey_migrate.core.text import as_in_a_plan
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Connections, Session
     from portkey_migrate.core.errors import MigrateError
-
-_NEXT_IN_THE_PLAN = "Next in the plan: migrate advance"
+    from portkey_migrate.moves.engine.transitions import Outcome
 
 
 class LabHints(NamedTuple):
@@ -26,26 +25,25 @@ class LabHints(NamedTuple):
 
     def add_to_error(self, error: MigrateError) -> None:
         """For a refusal that only time ends."""
-        end = error.data.get("opens") or error.data.get("until")
-        if isinstance(end, datetime) and self._world():
-            error.hint = f"{self._wait(end)} && {error.hint}" if error.hint.startswith("migrate advance") else self._wait(end)
+        if error.until is not None and self._world():
+            wait = self._wait(error.until)
+            error.hint = f"{wait} && {error.hints[0]}" if error.proposes("advance") else wait
 
-    def add_to_result(self, lines: Sequence[str], id_: str, session: Session) -> Sequence[str]:
-        """The last line of a result says what comes next. `id_`: its subject; "" if all phases wait."""
-        last = lines[-1] if lines else ""
-        waits = "after the soak" in last.lower() or (not id_ and any("soaks until" in line for line in lines))
-        if not (waits or last == _NEXT_IN_THE_PLAN) or not (world := self._world()):
+    def add_to_result(self, outcome: Outcome, session: Session) -> Sequence[str]:
+        """The last line of a result says what comes next. It has no subject if all phases wait."""
+        lines, id_ = outcome.lines, outcome.subject
+        if not outcome.ahead or not (world := self._world()):
             return lines
         from portkey_migrate.commands.rehearsal.lab_session import is_for_single_apps
 
-        if not waits:
+        if outcome.ahead == "plan":
             return [*lines[:-1], "Next: migrate lab verdict"] if is_for_single_apps(world) else lines
         now, subjects = self.connections.ports.clock.now(), session.journal.subjects()
         ends = {subject.id: subject.soak_until for subject in subjects if subject.soak_until is not None and subject.soak_until > now}
         if not ends:
             return lines
         hint = f"To end the soak in the lab: {self._wait(ends.get(id_) or min(ends.values()))}"
-        return [*lines[:-1], hint, last] if id_ else [*lines, hint, "Then: migrate advance"]
+        return [*lines[:-1], hint, lines[-1]] if id_ else [*lines, hint, "Then: migrate advance"]
 
     def _world(self) -> str:
         """From the name of the journal's folder, because the lab answers no control request while this command is connected to it."""

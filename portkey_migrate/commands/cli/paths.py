@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 
 from portkey_migrate.core.errors import NoPlan
+from portkey_migrate.core.hints import Hint
 
 
 def home(named: str | None) -> Path:
@@ -16,7 +17,7 @@ def home(named: str | None) -> Path:
         if (folder / "phases").is_dir():
             return folder.absolute()
     searched = str(start) if named else f"{start} and every folder above it"
-    hint = "migrate init | migrate state restore (after the loss of a computer)"
+    hint = ("migrate init", Hint("migrate state restore", "after the loss of a computer"))
     raise NoPlan("no plan was found: there is no folder phases/", why=f"searched {searched}", hint=hint)
 
 

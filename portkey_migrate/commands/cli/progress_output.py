@@ -8,15 +8,15 @@ from __future__ import annotations
 import logging
 import sys
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC
-from typing import Any
 
 from portkey_migrate.commands.cli import printing, signals
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import Progress
+from portkey_migrate.core.events import Event
 from portkey_migrate.core.model import aliases
 
 
@@ -39,7 +39,7 @@ class ProgressPrinter:
         """Asked for each event, because stderr becomes a file when the terminal is closed."""
         return not self._is_json and not self._is_wide and printing.updates_lines()
 
-    def show(self, event: Mapping[str, Any]) -> None:
+    def show(self, event: Event) -> None:
         with self._lock:
             self.down = event["event"] == "down" or (self.down and event["event"] != "up")
             if self._is_short:
@@ -51,7 +51,7 @@ class ProgressPrinter:
             elif event["event"] != "row":  # it holds an object of the program
                 printing.event(aliases.with_earlier_keys(dict(event)))
 
-    def _show_long(self, event: Mapping[str, Any]) -> None:
+    def _show_long(self, event: Event) -> None:
         if event["event"] == "wait" and printing.updates_lines():
             self._show_live(self._long.wait(event))
         elif event["event"] == "state":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from datetime import UTC
@@ -21,12 +21,14 @@ from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
+from portkey_migrate.core import events
 from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
 from portkey_migrate.journal.read import Snapshot, history, load
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Options, Session, Viewer
     from portkey_migrate.core.model import Plan
+    from portkey_migrate.moves.engine.transitions import Outcome
 
 
 class SharedOptions(NamedTuple):
@@ -47,6 +49,7 @@ class SharedOptions(NamedTuple):
     talos_is_off: bool = False
     without_copy: bool = False
     overwrite: bool = False
+    from_snapshots: bool = False
 
     @property
     def plan_folder(self) -> Path:
@@ -61,12 +64,12 @@ class SharedOptions(NamedTuple):
 
         return session.load_plan(self.plan_folder)
 
-    def view(self, *, needs_journal: bool = True) -> AbstractContextManager[Viewer]:
+    def view(self, *, needs_journal: bool = True, finishes: bool = False) -> AbstractContextManager[Viewer]:
         """A read-only session. `needs_journal`: clusters that another journal migrates are an error, and not only a warning."""
         from portkey_migrate.commands.session import other_migrations, session
 
         on_found = other_migrations.refuse if needs_journal else warn_of_other_migration
-        return session.view(self.plan_folder, self.state_folder, self.options(), on_found)
+        return session.view(self.plan_folder, self.state_folder, self.options(), on_found, finishes=finishes)
 
     def options(self) -> Options:
         """Options for a session. Its libraries write logs, so logging is set up here."""
@@ -79,7 +82,8 @@ class SharedOptions(NamedTuple):
             kubeconfig=self.kubeconfig or "",
             yes=self.yes,
             confirm=self.confirm,
-            talos_is_off=self.talos_is_off,
+            talos_is_off=self.talos_is_off or self.from_snapshots,
+            from_snapshots=self.from_snapshots,
             without_copy=self.without_copy,
             overwrite=self.overwrite,
             unverified=self.unverified,
@@ -117,18 +121,14 @@ def journal_knows(state_folder: Path, subject: str) -> bool:
     return bool(history(state_folder, subject))
 
 
-def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Session], Any]) -> int:
+def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Session], Outcome]) -> int:
     """Runs the command under the lock, with progress on stderr and the result on stdout. Returns the exit status."""
     from portkey_migrate.commands.session import session
 
     printer = progress_output.ProgressPrinter(utc=shared.utc, events=shared.events, wide=shared.output == "wide")
     options, terminal = shared.options(), LostTerminal(shared.state_folder)
     options = replace(options, prompt=printer.asking(options.prompt))
-
-    def show(event: Mapping[str, Any]) -> None:
-        terminal.on_event(event)
-        printer.show(event)
-
+    show = events.to_each(terminal.on_event, printer.show)
     with session.open(shared.plan_folder, shared.state_folder, options, show, rolls_back=verb == "rollback", finishes=verb == "finish") as opened:
         world = opened.connections.name
         if words.world(world):
@@ -145,9 +145,9 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
             raise
         finally:
             printer.end()
-        lines = lab_hints.add_to_result(outcome.lines, outcome.subject, opened)
+        lines = lab_hints.add_to_result(outcome, opened)
     down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
-    lines = lines if outcome.error is not None else (*lines, *down)
+    lines = lines if outcome.error is not None else (*lines, *down.values())
     printer.finish(outcome.lines if shared.output in ("table", "wide") else ())
     page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, printing.redraws(), outcome.details)
     printing.result(page, shared.output)
@@ -165,13 +165,13 @@ def _after_interrupt(error: MigrateError, opened: Session, printer: progress_out
     if down and subject not in (None, "all") and options.prompt is not None:
         choice = options.prompt(f"{subject} is down. Roll back to K3s now, or stop and leave it down? [rollback/stop] ").strip().lower()
         if choice in ("r", "rollback", "b", "back"):
-            opened.transitions.stopping = False
+            opened.command.is_stopping = False
             return opened.rollback(subject, None)
     if down and subject:
         error.safe = f"{subject} is down until you run one of these two commands. {error.safe}"
     if not error.hint:
         advance, rollback = f"migrate advance {typed}".strip(), f"migrate rollback {typed}"
-        error.hint = rollback if subject == "all" else f"{advance}\n{rollback}" if subject else advance
+        error.hint = rollback if subject == "all" else (advance, rollback) if subject else advance
     raise error
 
 
@@ -187,7 +187,7 @@ def warn_unverified(state_folder: Path) -> None:
 
 def warn_of_other_migration(error: MigrateError) -> None:
     """For a command that is of use without the journal."""
-    printing.notice(Lines((f"Warning: {error.what}. {error.why}: {error.hint}",)))
+    printing.notice(Lines((f"Warning: {error.what}. {error.why}: {error.hints[0]}",)))
 
 
 def trusted_snapshot(state_folder: Path) -> Snapshot | None:

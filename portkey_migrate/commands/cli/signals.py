@@ -9,15 +9,15 @@ from __future__ import annotations
 import os
 import signal
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 from types import FrameType
-from typing import Any
 
 from portkey_migrate.commands.cli import printing
 from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
 from portkey_migrate.core.errors import Interrupted, MigrateError
+from portkey_migrate.core.events import Event
 from portkey_migrate.journal import state_files
 
 
@@ -77,7 +77,7 @@ class LostTerminal:
         self._stop: Callable[[], None] = lambda: None
         self._signals: list[int] = []
 
-    def on_event(self, event: Mapping[str, Any]) -> None:
+    def on_event(self, event: Event) -> None:
         """The transition in which users are served again is completed. No other one begins a step."""
         if event["event"] == "down":
             self._down.add(event["subject"])

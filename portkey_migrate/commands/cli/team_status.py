@@ -45,7 +45,7 @@ class TeamStatus:
             if self._files != files:
                 self._loaded, self._files = load_plan(folder), files
         except PlanInvalid as error:
-            return None, f"The plan has {count(len(error.data['faults']), 'fault')}, so parts of this page are unknown: migrate lint"
+            return None, f"The plan has {count(len(error.faults), 'fault')}, so parts of this page are unknown: migrate lint"
         except MigrateError as error:
             return None, f"The plan cannot be read, so parts of this page are unknown: {error.what}."
         except OSError as error:

@@ -69,12 +69,14 @@ def refusals(home: Home) -> Iterator[str]:
         try:
             workloads = read_workloads(app, home.assignment)
         except Blocked as error:
-            yield f"{app.name} is refused: {error.data['result'].message}. `migrate plan app {app.name}` says what you can do."
+            reason = error.result.message if error.result else error.what
+            yield f"{app.name} is refused: {reason}. `migrate plan app {app.name}` says what you can do."
             continue
         try:
             folders = read_node_folders(app, workloads, None, ways, copies=True) if found.folders else ()
         except Blocked as error:
-            yield f"{app.name} is refused with the way `copy`: {error.data['result'].message}. See docs/disks.md."
+            reason = error.result.message if error.result else error.what
+            yield f"{app.name} is refused with the way `copy`: {reason}. See docs/disks.md."
         else:
             if folders and any(key.kind in ("Kustomization", "HelmRelease") for key in home.assignment.apps[app.name].deployed_by):
                 yield f"{app.name} is refused until Git mounts {folders[0].folder} through a claim: Flux would restore the hostPath on Talos."

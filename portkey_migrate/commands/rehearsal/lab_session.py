@@ -159,7 +159,7 @@ def down() -> None:
     path, state = os.environ.get(LAB, ""), os.environ.get(STATE, "")
     if not path or not state or lab_sockets.recorded_socket(Path(state)) != path:
         reason = f"{LAB} and {STATE} name no lab that `migrate lab up` started" if path or state else f"{LAB} is not set"
-        raise Usage("no lab runs in this shell", why=reason, hint=f"unset {LAB} {STATE}\nmigrate lab up" if path or state else "migrate lab up")
+        raise Usage("no lab runs in this shell", why=reason, hint=(f"unset {LAB} {STATE}", "migrate lab up") if path or state else "migrate lab up")
     lab_sockets.check(path)
     _stop(path)
     _wait_for_exit(path)

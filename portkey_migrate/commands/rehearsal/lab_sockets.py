@@ -72,7 +72,7 @@ def refuse_running(state: Path) -> None:
         raise Usage(
             f"a lab is already running in {state}",
             why="`migrate lab up` started it with this world and seed",
-            hint=f"export PORTKEY_MIGRATE_LAB={shell_word(path)} PORTKEY_MIGRATE_STATE={shell_word(state)}\nmigrate lab down",
+            hint=(f"export PORTKEY_MIGRATE_LAB={shell_word(path)} PORTKEY_MIGRATE_STATE={shell_word(state)}", "migrate lab down"),
         )
 
 

@@ -62,7 +62,7 @@ class Contents(NamedTuple):
             subjects = view.subjects()
             effects = dict.fromkeys(effect for subject in subjects for effect in _effects(view, subject))
             targets = [target for subject in subjects for target in _targets(view, subject)]
-            return cls(journal, error.data["reason"], sorted(effects, key=lambda one: one.action != "delete"), targets, tz)
+            return cls(journal, error.reason, sorted(effects, key=lambda one: one.action != "delete"), targets, tz)
         return cls(journal, tz=tz)
 
     def names(self) -> list[str]:

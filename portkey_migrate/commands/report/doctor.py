@@ -42,7 +42,7 @@ class Doctor(NamedTuple):
         out: list[Block] = [Line(words.world(self.world))] if words.world(self.world) else []
         out += [Table(columns, rows), Line()]
         for one in self.findings:
-            for n, line in enumerate(one.result.fix.split("\n") if one.result.fix else ()):
+            for n, line in enumerate(one.result.fixes):
                 out += fixes.blocks(line, "fix " if n == 0 else "    ", f"{one.topic}: " if n == 0 else "")
         if self.problems:
             return [*out, Line(count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]

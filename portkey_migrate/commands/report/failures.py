@@ -6,8 +6,7 @@ move, which are part of the error, and claim only what a recorded check has conf
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, NamedTuple
 
@@ -16,15 +15,14 @@ from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, 
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, effect
-from portkey_migrate.core.errors import SAFE_UNCHANGED, MigrateError
+from portkey_migrate.core.errors import FailedMove, Locked, MigrateError, OutsideWindow, PlanInvalid, RolledBack
+from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.results import NEEDS_ACTION
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.to_undo import leftovers
 
 # ---- the summary of a failed move ----
-
-_ROLLED_BACK = "PKM-0611"
 
 
 class FailureSummary(NamedTuple):
@@ -37,24 +35,24 @@ class FailureSummary(NamedTuple):
 
 def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
     """An error that is not about a transition keeps its own texts."""
-    own, failed = FailureSummary(error.what, error.why, error.safe), error.data.get("failed_transition")
-    if not failed or failed["transition"] is None:
+    own, failed = FailureSummary(error.what, error.why, error.safe), error.move
+    if not failed or failed.transition is None:
         return own
-    if error.code == _ROLLED_BACK:
+    if isinstance(error, RolledBack):
         return _after_rollback(failed, error.why, tz, others_down=bool(error.down or error.others))
     # The summary replaces the sentence that names the step and the object at which a rollback has stopped.
-    cause = getattr(error.data.get("failed"), "what", "") if failed["transition"].direction == "back" else ""
+    cause = error.failed.what if error.failed is not None and failed.transition.direction == "back" else ""
     return _while_down(failed, "; ".join(filter(None, (cause, error.why))), tz) or own
 
 
-def _after_rollback(failed: Mapping[str, Any], why: str, tz: tzinfo | None, *, others_down: bool) -> FailureSummary:
-    subject, rows, now = failed["subject"], failed["rows"], failed["now"]
-    downtime = ended_downtime(failed["transitions"], failed["transition"], subject.outage)
-    results = (row.result for row in rows if row.transition == failed["transition"].id and row.result is not None)
+def _after_rollback(failed: FailedMove, why: str, tz: tzinfo | None, *, others_down: bool) -> FailureSummary:
+    subject, rows, now = failed.subject, failed.rows, failed.now
+    downtime = ended_downtime(failed.transitions, failed.transition, subject.outage)
+    results = (row.result for row in rows if row.transition == failed.transition.id and row.result is not None)
     actions = "".join(f" {result.values[NEEDS_ACTION]}" for result in results if NEEDS_ACTION in result.values)
     state = f"{subject.id} is {subject.state}.{actions if actions or others_down else ' No action is needed now.'}"
     return FailureSummary(
-        f"{rolled_back(subject.id, rows, failed['transition'], now, tz)}{downtime}", why, " ".join([state, *(f"{one}." for one in leftovers(rows))])
+        f"{rolled_back(subject.id, rows, failed.transition, now, tz)}{downtime}", why, " ".join([state, *(f"{one}." for one in leftovers(rows))])
     )
 
 
@@ -64,13 +62,13 @@ def ended_downtime(transitions: Sequence[Any], rollback: Any, limit: float, wait
     return f" Was down {words.outage(seconds, limit)}.{f' {words.waited(seconds, wait)}.' if wait else ''} Up again." if seconds else ""
 
 
-def _while_down(failed: Mapping[str, Any], why: str, tz: tzinfo | None) -> FailureSummary | None:
+def _while_down(failed: FailedMove, why: str, tz: tzinfo | None) -> FailureSummary | None:
     """None: the users of the app are served."""
-    subject, now = failed["subject"], failed["now"]
-    since, seconds = serving.outage(failed["transitions"], now)
+    subject, now = failed.subject, failed.now
+    since, seconds = serving.outage(failed.transitions, now)
     if since is None:
         return None
-    active = serving.describe_writer(OpenTransition(failed["transition"], failed["rows"]))
+    active = serving.describe_writer(OpenTransition(failed.transition, failed.rows))
     runbook = f"To roll back without `migrate`, follow state/undo/{subject.id.replace('/', '-')}.md."
     return FailureSummary(f"{subject.id} {words.down_since(since, now, tz, seconds, subject.outage)}: {active}.", why, runbook)
 
@@ -91,8 +89,6 @@ def rolled_back(subject: str, rows: Sequence[Any], rollback: Any, now: datetime,
 # ---- the screen and the document ----
 
 MOST_FAULTS = 10
-#: The lines of a fix that need a Pod of the app.
-_ABOUT_A_POD = re.compile(r"^kubectl .* logs \S+ --all-containers --tail=.*|^look at the Pods of the app.*", re.MULTILINE)
 
 
 def screen(error: MigrateError, terminal: Terminal, *, tz: tzinfo | None = None) -> str:
@@ -118,24 +114,23 @@ class Failure(NamedTuple):
         error = self.error
         what, why, safe = _texts(error, self.tz)
         out: list[Block] = [Line(what, indent=4, prefix=f"✖ {error.code} ")]
-        faults = error.data.get("faults") or []
+        faults = error.faults if isinstance(error, PlanInvalid) else ()
         shown = faults if self.every_fault else faults[:MOST_FAULTS]
         out += [Line(str(fault), indent=4) for fault in shown]
         out += [Line(f"and {len(faults) - len(shown)} more")] if len(faults) > len(shown) else []
         fix_lines = _fixes(error)
-        redundant = (
-            bool(faults) or bool(_lock_holder(error)) or why in fix_lines or why == "\n".join(fix_lines)
-        )  # other lines contain the reason already
+        texts = list(map(str, fix_lines))
+        redundant = faults or _lock_holder(error) or why in (*texts, "\n".join(texts))  # other lines contain the reason already
         out += _labelled("why", "" if redundant else why)
-        out += [Verbatim(tuple(f"    {line}" for line in error.data["trace"].splitlines()))] if error.data.get("trace") else []
+        out += [Verbatim(tuple(f"    {line}" for line in error.trace.splitlines()))] if error.trace else []
         out += _logs(error) if self.with_logs else []
         out += [block for n, line in enumerate(fix_lines) for block in fixes.blocks(line, f"    {'' if n else 'fix':<7}")]
         for label, value in _lock_holder(error):
             out += _labelled(label, str(value or ""))
         out += _labelled("state", _safe(error, safe))
         out += [block for failure in _other_failures(error, self.tz) for block in _labelled("also", failure)]
-        out += [block for outage in _down(error, what + safe) for block in _labelled("down", outage)]
-        return [*out, *_commands("next", "or", words.commands(error.hint))]
+        out += [block for outage in _down(error, self.tz) for block in _labelled("down", outage)]
+        return [*out, *(Command(str(hint), label=f"    {'or' if n else 'next':<7}") for n, hint in enumerate(error.hints))]
 
 
 def _other_failures(error: MigrateError, tz: tzinfo | None) -> Iterator[str]:
@@ -148,22 +143,23 @@ def _other_failures(error: MigrateError, tz: tzinfo | None) -> Iterator[str]:
 
 def _safe(error: MigrateError, safe: str) -> str:
     """During an outage "Nothing was changed" could be read as "no app is down"."""
-    return "" if error.down and safe == SAFE_UNCHANGED else safe
+    return "" if error.down and error.has_default_state and error.move is None else safe
 
 
-def _down(error: MigrateError, shown: str) -> list[str]:
-    """The apps that are down, except those that the message already names."""
-    return [one for one in error.down if one.partition(" since ")[0] not in shown]
+def _down(error: MigrateError, tz: tzinfo | None) -> list[str]:
+    """The apps that are down, except the one that the message is about."""
+    has_summary = error.move and error.move.transition and not isinstance(error, RolledBack) and _while_down(error.move, "", tz)
+    named = error.move.subject.id if error.move and has_summary else error.names_as_down
+    return [sentence for subject, sentence in error.down.items() if subject != named]
 
 
-def _fixes(error: MigrateError) -> list[str]:
+def _fixes(error: MigrateError) -> list[Fix]:
     """The lines that say how to fix it, to commit or to type."""
-    failed = error.data.get("failed")  # the error that caused a rollback or stopped a move
-    result = error.data.get("result") or (failed.data.get("result") if isinstance(failed, MigrateError) else None)
-    fix = str(getattr(result, "fix", "") or "")
-    if error.code == _ROLLED_BACK:  # the rollback has deleted the Pods on Talos, and only their events stay
-        fix = _ABOUT_A_POD.sub("", fix).replace(" describe pod/", " events --for pod/")
-    return [line for line in fix.split("\n") if line.strip()]
+    result = error.result or (error.failed.result if error.failed is not None else None)
+    lines = list(result.fixes) if result is not None else []
+    if isinstance(error, RolledBack):  # the rollback has deleted the Pods on Talos, and only their events stay
+        lines = [Fix(to_copy=line.without_pod) if isinstance(line, LookAtPod) else line for line in lines]
+    return [line for line in lines if str(line).strip()]
 
 
 def document(error: MigrateError) -> dict[str, Any]:
@@ -177,41 +173,37 @@ def document(error: MigrateError) -> dict[str, Any]:
         "what": what,
         "why": why,
         "safe": _safe(error, safe),
-        "next": words.commands(error.hint),
+        "next": list(map(str, error.hints)),
     }
     if error.down:
-        out["down"] = list(error.down)
+        out["down"] = list(error.down.values())
     if error.others:
         out["also"] = list(_other_failures(error, UTC))
-    check = _detail(error, "check")
-    if check:
+    if check := _cause(error).check:
         out["check"] = check
-    if isinstance(error.data.get("opens"), datetime):
-        out["opens"] = error.data["opens"].isoformat()
-    if _fixes(error):
-        out["fix"] = _fixes(error)
-    if error.data.get("faults"):
-        out["faults"] = [str(fault) for fault in error.data["faults"]]
-    if not _lock_holder(error):
-        return out
-    since = error.data.get("since")
-    at = since.isoformat() if isinstance(since, datetime) else since
-    return {**out, "holder": {**{name: error.data.get(name) for name in ("who", "host", "pid", "doing")}, "since": at}}
+    if isinstance(error, OutsideWindow) and error.until is not None:
+        out["opens"] = error.until.isoformat()
+    if lines := _fixes(error):
+        out["fix"] = list(map(str, lines))
+    if isinstance(error, PlanInvalid) and error.faults:
+        out["faults"] = list(error.faults)
+    if isinstance(error, Locked) and (holder := error.holder) is not None:
+        out["holder"] = {"who": holder.who, "host": holder.host, "pid": holder.pid, "doing": holder.doing, "since": holder.since.isoformat()}
+    return out
 
 
-def _detail(error: MigrateError, key: str) -> Any:
-    """From the data of the error, or else of the one that has caused its rollback or stopped its move."""
-    failed = error.data.get("failed")
-    return error.data.get(key) or (_detail(failed, key) if isinstance(failed, MigrateError) else None)
+def _cause(error: MigrateError) -> MigrateError:
+    """The error that has caused a rollback or stopped a move, or else this one."""
+    return error if error.failed is None else _cause(error.failed)
 
 
 def _logs(error: MigrateError) -> list[Block]:
     """The ends of logs, if they were read for this error or for the one that caused it."""
     out: list[Block] = []
-    for title, lines, command in _detail(error, "log_excerpts") or ():
+    for title, lines, command in _cause(error).log_excerpts:
         out += _labelled("log", title)
         out += [Line(line, indent=14, prefix=" " * 12) for line in lines]
-        out += [Command(command, label=" " * 11)] if command and error.code != _ROLLED_BACK else []
+        out += [Command(command, label=" " * 11)] if command and not isinstance(error, RolledBack) else []
     return out
 
 
@@ -219,16 +211,10 @@ def _labelled(label: str, text: str) -> list[Block]:
     return fixes.with_commands(Line(text, indent=12, prefix=f"    {label:<8}")) if text else []
 
 
-def _commands(first: str, others: str, lines: Sequence[str]) -> list[Block]:
-    """Commands and other lines to copy."""
-    return [Command(line, label=f"    {first if n == 0 else others:<7}") for n, line in enumerate(lines)]
-
-
 def _lock_holder(error: MigrateError) -> list[tuple[str, Any]]:
     """The other operator who holds the lock: who, where, since when and which command."""
-    if error.code != "PKM-0501" or not error.data.get("pid"):
+    if not isinstance(error, Locked) or (holder := error.holder) is None:
         return []
-    data = error.data
-    since = data["since"].strftime("%Y-%m-%d %H:%M:%S UTC") if isinstance(data.get("since"), datetime) else data.get("since")
-    advice = f"If that process hangs, run kill -9 {data['pid']} on {data.get('host')}. This releases the lock, and the next command continues."
-    return [("who", f"{data.get('who')}@{data.get('host')} (pid {data['pid']})"), ("since", since), ("running", data.get("doing")), ("stuck", advice)]
+    who, since = f"{holder.who}@{holder.host} (pid {holder.pid})", f"{holder.since:%Y-%m-%d %H:%M:%S} UTC"
+    advice = f"If that process hangs, run kill -9 {holder.pid} on {holder.host}. This releases the lock, and the next command continues."
+    return [("who", who), ("since", since), ("running", holder.doing), ("stuck", advice)]

@@ -12,13 +12,13 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.text import count, listed
 
 # ---- causes ----
 
 _FIX_LABELS = {"tool": "with a migrate command", "commit": "with a commit", "hand": "by hand", "look": "without a known fix"}
-_COMMIT_WORDS = ("commit", ".yaml", "#", "image:")
 
 
 class Cause(NamedTuple):
@@ -41,7 +41,7 @@ def group_by_cause(records: Iterable[Any]) -> list[Cause]:
     for record in (record for record in records if not record.result.passes):
         name, fix = record.subject.partition("/")[2], record.result.fix
         key = (fix.replace(name, "NAME") if name else fix) or record.check
-        cause = causes.setdefault(key, Cause(record.result.message, fix, _by(fix), [], bool(record.data.get("about_data"))))
+        cause = causes.setdefault(key, Cause(record.result.message, fix, _by(record.result.fixes), [], bool(record.data.get("about_data"))))
         cause.checks.append(f"{record.subject}: {record.check}")
     return sorted(causes.values(), key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
 
@@ -59,14 +59,13 @@ def summary_of_causes(records: Sequence[Any], *, down: bool = False) -> list[str
     return [f"{subject.partition('/')[2] or subject}: {causes[0].why}", f"{counts}{'' if down else ' Nothing was changed.'}"]
 
 
-def _by(fix: str) -> str:
+def _by(lines: Sequence[Fix]) -> str:
     """How it is fixed: with a `migrate` command, with a commit, or by hand with another tool."""
-    first = fix.strip()
-    if first.split(" ")[0] == "migrate":
-        return "tool"
-    if not first:
+    if not lines:
         return "look"
-    return "commit" if any(word in first.split(" ")[0] for word in _COMMIT_WORDS) else "hand"
+    if isinstance(lines[0], FileEdit):
+        return "commit"
+    return "tool" if not lines[0].text and lines[0].to_copy.startswith("migrate ") else "hand"
 
 
 # ---- the page ----
@@ -157,7 +156,7 @@ class Preflight(NamedTuple):
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
-        hints = [command for refusal in self._refusals.values() for command in words.commands(refusal.hint)]
+        hints = [str(hint) for refusal in self._refusals.values() for hint in refusal.hints]
         warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
         return [
             *out,
@@ -188,7 +187,7 @@ class Preflight(NamedTuple):
         out: list[Block] = []
         for record in ordered:
             if record.result.fix and record.result.verdict != "ok":
-                first, *more = record.result.fix.split("\n")
+                first, *more = record.result.fixes
                 lines = [*fixes.blocks(first, "fix ", f"{record.check}: "), *(block for line in more for block in fixes.blocks(line, " " * 5))]
                 out += [] if lines[0] in out else lines
         return [Line(), *out] if out else []

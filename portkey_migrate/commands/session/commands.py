@@ -20,13 +20,13 @@ from typing import Any, NamedTuple, TextIO, cast
 
 from portkey_migrate.apps.platform.installation import CHART, Outcome
 from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, NotServed, SendRefused, Unreachable, Usage
+from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.model import Change, Observation, Ref, flatten
 from portkey_migrate.core.model.tasks import PLACEHOLDER, Words
 from portkey_migrate.core.plan import secrets
 from portkey_migrate.core.ports import TIMED_OUT, Attended, Ports, System
 from portkey_migrate.core.text import shell_line, shell_word, visible
 from portkey_migrate.journal import state_files
-from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube.helm_values import read_values
 from portkey_migrate.systems.kube.reader import Reader
@@ -163,7 +163,7 @@ class Commands(System):
         try:
             values = read_values(cast("Reader", self.system("source")), installation.origin).values
         except (Blocked, NotServed, Unreachable) as error:
-            is_silent = isinstance(error, Unreachable) and not error.data.get("status")
+            is_silent = isinstance(error, Unreachable) and not error.status
             raise CommandFailed(1, f"helm was not started, because it needs the values of K3s: {error.what}", connection_failed=is_silent) from None
         if requests := [path for path in helm.address_requests(values) if path not in installation.overrides]:
             fix = f"Add `{requests[0]}: null` to `overrides` of the task, then run: migrate rollback task {run.task}"

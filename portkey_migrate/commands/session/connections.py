@@ -1,4 +1,4 @@
-"""Connects to the real systems, or to the lab. Only this module chooses between them."""
+"""Connects to the real systems, or to the lab. `session.py` calls it for each command, and only this module chooses between the two."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from portkey_migrate.apps.storage.helper_pods import HelperPods
 from portkey_migrate.commands.session import end_of_k3s
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.core.errors import NoKubeconfig, NoTarget, Unreachable, WrongCluster
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Change, Plan
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.ports import Ports, System
@@ -81,21 +82,19 @@ class Connections:
     ports: Ports
     settings: Settings
     plan: Plan
-    hmac_key: bytes = b""
+    hmac_key: bytes = b""  # of the journal, for the comparison of Secrets
     unverified: frozenset[str] = frozenset()  # sides whose TLS certificate does not have to be verified
-    pins: Callable[[], Mapping[str, Pin]] = dict
-    last_server: Callable[[], str] = lambda: ""  # the last K3s server, if its conversion was begun: then K3s can be gone
-    k3s_may_be_gone: Callable[[], bool] = lambda: False  # nothing can return to K3s, so only what needs it fails
-    k3s_is_never_asked: Callable[[], bool] = lambda: False
+    journal: Any = None  # for its pins, and for whether K3s has ended. None: the command has none yet
+    finishes: bool = False  # the command is `migrate finish`
     patient: bool = True  # False: one short attempt for each read of Proxmox
     talos_is_off: bool = False  # the operator says so: only what needs the target fails
     restores_k3s: bool = False  # the command stops and starts K3s: only what needs the source fails
-    make_commands: Callable[[], System] | None = None  # creates the system that runs the plan's commands; None: this command runs none
+    make_commands: Callable[[Connections], System] | None = None  # creates the system that runs the plan's commands; None: this command runs none
     close: Callable[[], None] = lambda: None  # for a command that connects again: the time of a lab stands still while a connection is idle
-    _systems: Systems = field(default_factory=Systems)
-    _identity: dict[str, tuple[str, str]] = field(default_factory=dict)
-    _kubes: dict[str, Kube] = field(default_factory=dict)
-    _k3s_is_gone: bool = False
+    _systems: Systems = field(init=False, default_factory=Systems)
+    _identity: dict[str, tuple[str, str]] = field(init=False, default_factory=dict)
+    _kubes: dict[str, Kube] = field(init=False, default_factory=dict)
+    _k3s_is_gone: bool = field(init=False, default=False)
 
     def __post_init__(self) -> None:
         makers = self._systems.makers
@@ -107,26 +106,32 @@ class Connections:
         makers["talos"] = lambda: _talos(self.settings, self.ports, self.plan)
         makers["registry"] = lambda: Registry(self.ports.transport)
         makers["exports"] = self._exports
+        makers["pins"] = lambda: Pins(self.journal, self.ports.clock, self.created_cluster)
 
-    def use(self, journal: Any, *, finishes: bool = False) -> None:
-        """Reads the pins of this journal. A task can pin the cluster that it has created. `finishes`: the command is `migrate finish`."""
-        self.k3s_may_be_gone = lambda: (finishes and "target" in journal.pins()) or end_of_k3s.k3s_may_be_gone(journal)
+    def with_journal(self, journal: Any, options: Options, **fields: Any) -> Connections:
+        """New connections that follow the pins of this journal. Unless an option says otherwise, TLS is verified as when it was pinned."""
+        pinned = frozenset(side for side, pin in journal.pins().items() if not pin.verified)
+        return replace(self, journal=journal, unverified=pinned if options.unverified is None else self.unverified, **fields)
+
+    def pins(self) -> Mapping[str, Pin]:
+        return {} if self.journal is None else self.journal.pins()
+
+    def last_server(self) -> str:
+        """The last K3s server, if its conversion was begun: then K3s can be gone."""
+        return "" if self.journal is None else last_server(self.journal)
+
+    def k3s_may_be_gone(self) -> bool:
+        """Whether nothing can return to K3s, so that only what needs it fails."""
+        return self.journal is not None and ((self.finishes and "target" in self.pins()) or end_of_k3s.k3s_may_be_gone(self.journal))
+
+    def k3s_is_never_asked(self) -> bool:
         if taken_over_address(self.plan):  # the kubeconfig of K3s may lead to Talos
-            self.k3s_is_never_asked = lambda: end_of_k3s.finish_has_begun(journal)
-        else:  # a repeated `migrate finish` removes the Lease that an interrupted one has left
-            self.k3s_is_never_asked = lambda: not finishes and end_of_k3s.is_finished(journal)
-        self.pins = journal.pins
-        self.last_server = lambda: last_server(journal)
-        self._systems.makers["pins"] = lambda: Pins(journal, self.ports.clock, self.created_cluster)
+            return end_of_k3s.finish_has_begun(self.journal)
+        # A repeated `migrate finish` removes the Lease that an interrupted one has left.
+        return not self.finishes and end_of_k3s.is_finished(self.journal)
 
-    def set_unverified(self, options: Options, pins: Mapping[str, Pin]) -> None:
-        """Sets the sides whose TLS certificate does not have to be verified, from the command's option or else from the pins."""
-        pinned = frozenset(side for side, pin in pins.items() if not pin.verified)
-        self.unverified = pinned if options.unverified is None else frozenset(SIDES) if options.unverified else frozenset()
-
-    def reconnect(self, hmac_key: bytes) -> None:
-        """Drops all connections. New ones compare Secrets by HMACs with the journal's key."""
-        self.hmac_key = hmac_key
+    def reconnect(self) -> None:
+        """Drops all connections, and forgets which clusters have answered."""
         for known in (self._systems, self._identity, self._kubes):
             known.clear()
 
@@ -240,14 +245,14 @@ class Connections:
                 identity[side] = self._identity.get(side) or kube.identity()
                 systems[side] = kube
             except (Unreachable, NoKubeconfig) as error:
-                if side == "source" and self.k3s_may_be_gone() and not error.data.get("status"):
+                if side == "source" and self.k3s_may_be_gone() and not (isinstance(error, Unreachable) and error.status):
                     self._k3s_is_gone = True  # but not if it has answered, for example to an expired certificate
                     kubes.pop(side, None)
                     continue
                 if kube is None or not isinstance(error, Unreachable):
                     raise
                 if not ((self.last_server() or self.restores_k3s) if side == "source" else self._creates_target or self.talos_is_off):
-                    error.data = {**error.data, "cluster": side}
+                    error.cluster = side
                     raise
                 if side == "source" and self.plan.all_at_once is not None and not self.restores_k3s:
                     systems[side] = exported = self._exported(side)
@@ -264,7 +269,7 @@ class Connections:
         self._systems.update({"source": end_of_k3s.Gone(), **systems})
         self._systems["ceph"] = Ceph(self.ports.run, self.settings.words("ceph", "rbd"), self.settings.words("ceph", "ceph"))
         if self.make_commands is not None:
-            makers["commands"] = self.make_commands
+            makers["commands"] = partial(self.make_commands, self)
 
     def _source_has_ended(self) -> bool:
         """Whether K3s has stopped answering during this command, because its last server was converted."""
@@ -283,9 +288,9 @@ class Connections:
         try:
             identity, pin = kube.identity(), self.pins().get(side)
         except Unreachable as error:
-            error.data = {**error.data, "cluster": side}
+            error.cluster = side
             if side == "source" and (server := self.last_server()):
-                error.hint = f"migrate rollback node {server} (starts K3s again)"
+                error.hint = Hint(f"migrate rollback node {server}", "starts K3s again")
             raise
         if pin is not None and identity != (pin.uid, pin.ca_sha256):
             raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned is {pin.context}, {pin.server}", hint="migrate pin")
@@ -301,7 +306,8 @@ class Connections:
 
 def environment(options: Options, plan: Plan) -> Connections:
     """Connects to the lab if its socket is in the environment, else to the real systems. The plan's name selects the settings."""
-    socket = os.environ.get(LAB)
+    socket, unverified = os.environ.get(LAB), frozenset(SIDES if options.unverified else ())
+    connections = partial(Connections, plan=plan, unverified=unverified, talos_is_off=options.talos_is_off, restores_k3s=options.from_snapshots)
     if socket:
         from portkey_migrate.lab.connection.client import Lab
 
@@ -309,13 +315,11 @@ def environment(options: Options, plan: Plan) -> Connections:
         answers = replace(options, prompt=lab.hears(options.prompt)) if options.prompt is not None else options
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, lab.ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
-        return Connections(
-            lab.world, logged(ports), load_settings(plan.name, options, file=own), plan, talos_is_off=options.talos_is_off, close=lab.connection.close
-        )
+        return connections(lab.world, logged(ports), load_settings(plan.name, options, file=own), close=lab.connection.close)
     from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 
     ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
-    return Connections("real", logged(ports), load_settings(plan.name, options), plan, talos_is_off=options.talos_is_off)
+    return connections("real", logged(ports), load_settings(plan.name, options))
 
 
 def repository_of(connections: Connections) -> str:

@@ -25,6 +25,7 @@ from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
+from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor
@@ -69,14 +70,12 @@ def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding],
     """What was found, and the name of the world: real, or a lab."""
     plan = load_plan(folder)
     connections = environment(replace(options, prompt=None), plan)
-    connections.patient = False
-    connections.ports = replace(connections.ports, run=_limited(connections.ports.run))
+    connections = replace(connections, patient=False, ports=replace(connections.ports, run=_limited(connections.ports.run)))
     journal = None
     with suppress(MigrateError):  # without a trusted journal, every server has to be verified
         seal.refuse_untrusted(state, connections.name)
         journal = ReadOnlyJournal(state)
-        connections.use(journal)
-        connections.set_unverified(options, journal.pins())
+        connections = connections.with_journal(journal, options)
     return Examination(plan, connections, state, journal).run(), connections.name
 
 
@@ -119,7 +118,7 @@ class Examination:
         out: list[Finding] = []
         for topic, result in zip(jobs, self.connections.ports.tasks.run_all(list(jobs.items())), strict=True):
             if isinstance(result, MigrateError):
-                out.append(Finding(topic, block(": ".join(filter(None, (result.what, result.why))), self._fix(result.hint))))
+                out.append(Finding(topic, block(": ".join(filter(None, (result.what, result.why))), self._fix(result.hints))))
             elif isinstance(result, Exception):
                 raise result
             else:
@@ -130,11 +129,11 @@ class Examination:
     def _edit(self) -> str:
         return f"$EDITOR {shell_word(self.connections.settings.path)}"
 
-    def _fix(self, hint: str) -> list[str]:
-        """The lines of a hint. An editor cannot save the settings in a folder that does not exist."""
+    def _fix(self, hints: Sequence[Hint], line: str = "") -> list[Fix]:
+        """`line`: one to add to the settings. An editor cannot save these in a folder that does not exist."""
         folder = Path(self.connections.settings.path).parent
-        missing_folder = "$EDITOR" in hint and not folder.exists()
-        return [*([shell_line(["mkdir", "-p", folder])] if missing_folder else []), *hint.split("\n")]
+        first = [shell_line(["mkdir", "-p", folder])] if Hint(self._edit) in hints and not folder.exists() else []
+        return [*(Fix(to_copy=str(command)) for command in (*first, *hints)), *([Fix("with the line", line)] if line else [])]
 
     # ---- systems ----
 
@@ -145,19 +144,20 @@ class Examination:
         except NoTarget as error:
             return [Finding(f"{name} kubeconfig", skip(f"{error.what}: {error.why}"))]
         except NoKubeconfig as error:
-            if f"--{side}-context" in error.hint:  # an option is for one command, a setting for all
-                error.hint = f"{self._edit}\nwith the line: {side}: {{context: NAME}}"
-            raise
+            if not error.proposes(f"--{side}-context"):
+                raise
+            setting = self._fix([Hint(self._edit)], f"{side}: {{context: NAME}}")  # an option is for one command, a setting for all
+            return [Finding(f"{name} kubeconfig", block(": ".join(filter(None, (error.what, error.why))), setting))]
         shown = ", ".join(f"{file} (mode {file.stat().st_mode & 0o777:04o})" for file in files_of(context.kubeconfig) if file.is_file())
         found = [Finding(f"{name} kubeconfig", ok(f"context {context.name} in {shown}"))]
-        command = shell_line([*context.kubectl, "get", "nodes"])
+        command = Fix(to_copy=shell_line([*context.kubectl, "get", "nodes"]))
         try:
             kube = self.connections.kube(side)
             seen = kube.glance(timeout=LIMIT)
         except MigrateError as error:
-            return [*found, Finding(f"{name} API", block(": ".join(filter(None, (error.what, error.why))), error.hint or command))]
+            return [*found, Finding(f"{name} API", block(": ".join(filter(None, (error.what, error.why))), self._fix(error.hints) or command))]
         if seen["status"] == HTTPStatus.FORBIDDEN:
-            return [*found, Finding(f"{name} API", block("the role of `migrate` may not list nodes", "migrate roles"))]
+            return [*found, Finding(f"{name} API", block("the role of `migrate` may not list nodes", Fix(to_copy="migrate roles")))]
         if seen["status"] != HTTPStatus.OK:
             why = f"it answers {seen['status']}" if seen["status"] else f"no answer within {LIMIT:.0f} s"
             return [*found, Finding(f"{name} API", block(f"{kube.access.server}: {why}", command))]
@@ -168,7 +168,7 @@ class Examination:
         clock = self.connections.ports.clock
         found.append(Finding(f"clock of {name}", same_clock(clock.now(), seen["date"])))
         if self.journal is not None and (other := other_migration_in([kube], self.journal, clock)):
-            found.append(Finding(f"migration of {name}", block(f"{other.what}. {other.why}", other.hint)))
+            found.append(Finding(f"migration of {name}", block(f"{other.what}. {other.why}", self._fix(other.hints))))
         return found
 
     def _proxmox(self) -> list[Finding]:
@@ -182,7 +182,7 @@ class Examination:
             raise
         lacking = missing_privileges(needed, granted)
         if lacking:
-            return [Finding("Proxmox", block(f"the token may not: {', '.join(lacking)}", "migrate roles"))]
+            return [Finding("Proxmox", block(f"the token may not: {', '.join(lacking)}", Fix(to_copy="migrate roles")))]
         return [Finding("Proxmox", ok(f"the token may: {', '.join(needed)}"))]
 
     def _talosctl(self) -> list[Finding]:
@@ -231,9 +231,9 @@ class Examination:
         without = [channel for channel in self.plan.notify if channel not in known]
         if without:
             line = ", ".join(f'{channel}: "env:NAME"' for channel in without)
-            return warn(f"the settings have no address for {', '.join(without)}", self._fix(f"{self._edit}\nwith the line: notify: {{{line}}}"))
+            return warn(f"the settings have no address for {', '.join(without)}", self._fix([Hint(self._edit)], f"notify: {{{line}}}"))
         if not notifications.is_installed():
-            return warn("they need portkey-migrate[notify]", command_for_extras())
+            return warn("they need portkey-migrate[notify]", Fix(to_copy=command_for_extras()))
         return ok(f"the settings have an address for {', '.join(self.plan.notify)}")
 
     # ---- programs ----
@@ -294,7 +294,9 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     except (ValueError, TypeError):
         return unknown("the server did not say its time", "date -u")
     if abs(ahead) > _CLOCK_LIMIT:
-        set_the_time = "sudo systemsetup -setusingnetworktime on" if platform.system() == "Darwin" else "sudo timedatectl set-ntp true"
+        set_the_time = (
+            Fix(to_copy="sudo systemsetup -setusingnetworktime on") if platform.system() == "Darwin" else Fix(to_copy="sudo timedatectl set-ntp true")
+        )
         return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", set_the_time)
     return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
 
@@ -338,7 +340,7 @@ def folder_fits(folder: Path, space: int, *, private: bool) -> CheckResult:
         return block(f"{there} cannot be written", f"ls -ld {shell_word(there)}")
     if mode is not None and mode & (0o077 if private else 0o022):
         may, fix = ("read", "700") if private else ("write to", "go-w")
-        return block(f"other users can {may} {folder} (mode {mode:04o})", shell_line(["chmod", fix, folder]))
+        return block(f"other users can {may} {folder} (mode {mode:04o})", Fix(to_copy=shell_line(["chmod", fix, folder])))
     free = shutil.disk_usage(there).free
     if free < space:
         return block(f"{free // MIB} MiB are free for {folder}, and {space // MIB} are needed", f"df -h {shell_word(there)}")

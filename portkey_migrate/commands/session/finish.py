@@ -101,7 +101,7 @@ class Finisher:
             elif not is_finished(self.journal):
                 self.transitions.advance(FINISH_TASK)
         except MigrateError as error:
-            if FINISH_TASK in error.hint or (finish_has_begun(self.journal) and not error.hint):
+            if error.proposes(FINISH_TASK) or (finish_has_begun(self.journal) and not error.hint):
                 error.hint = "migrate finish"
             raise
         return self._close()

@@ -13,7 +13,7 @@ from portkey_migrate.apps.fence import Fence, close_fence
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.scaling import scale
-from portkey_migrate.commands.report.drawing import fixes, words
+from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.commands.session.notifications import Notifications
@@ -190,7 +190,7 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
     severity = Severity[result.values["severity"]] if "severity" in result.values else Severity.NOTICE if result.passes else Severity.DOWN
     if severity in _FINDINGS:
         key, title = _FINDINGS[severity]
-        remedy = fixes.split(result.fix.partition("\n")[0])[0].removesuffix(":")
+        remedy = result.fixes[0].text if result.fixes else ""
         text = f"{result.message}." + (f" Likely remedy: {remedy}." if remedy else "")
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 

@@ -139,7 +139,6 @@ def _connect(name: str, folder: Path, options: Options) -> Connections:
     settings = connections.settings
     if not settings.names.get("source") and not (settings.values.get("source") or {}).get("context"):
         connections = environment(replace(options, source_context=settings.current_context), nothing)
-    connections.set_unverified(options, {})
     return connections
 
 
@@ -268,8 +267,7 @@ def _faults(folder: Path) -> tuple[int, list[str]]:
     try:
         load_plan(folder)
     except PlanInvalid as error:
-        others = [fault for fault in error.data["faults"] if document.UNDECIDED not in fault]
-        return len(error.data["faults"]) - len(others), others
+        return len(error.undecided), [fault for fault in error.faults if fault not in error.undecided]
     return 0, []
 
 

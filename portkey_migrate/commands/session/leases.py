@@ -35,10 +35,11 @@ from portkey_migrate.core.errors import (
     SendRefused,
     Unreachable,
 )
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.journal import outages, state_files
 from portkey_migrate.journal.rows import Transition, recorded_method
-from portkey_migrate.journal.to_undo import RESTORES
+from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.moves.kinds import last_server
@@ -46,10 +47,10 @@ from portkey_migrate.systems.kube.journal_secrets import JournalSecrets
 from portkey_migrate.systems.kube.lease import DURATION, Lease, LeaseApi
 
 if TYPE_CHECKING:
+    from portkey_migrate.core.events import EventHandler
     from portkey_migrate.core.ports import Ports
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.clusters import Connected
-    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 
 RENEW_INTERVAL = 10.0
@@ -226,11 +227,11 @@ class Leases:
             f"Its Lease is gone from {' and '.join(lacking)}, as after `migrate finish` or `migrate rollback all` in another folder. "
             f"Only if you have deleted the Lease or restored etcd yourself, delete state/{state_files.LEASES_FILE}"
         )
-        raise OlderJournal("the migration was ended from another folder", why=why, hint="migrate status (in the folder that has ended it)")
+        raise OlderJournal("the migration was ended from another folder", why=why, hint=Hint("migrate status", "in the folder that has ended it"))
 
     def _restores(self) -> list[Transition]:
         """The transitions that have restored K3s from snapshots."""
-        return [move for task in self.journal.subjects() for move in self.journal.transitions(task.id) if move.why == RESTORES]
+        return [move for task in self.journal.subjects() for move in self.journal.transitions(task.id) if move.purpose is Purpose.RESTORES]
 
     def _read(self, cluster: _Cluster) -> Lease | None:
         """None also if it cannot be read. `cluster` says why then."""
@@ -288,7 +289,7 @@ class Leases:
     def _confirm_takeover(self, cluster: _Cluster, lease: Lease, question: str) -> None:
         facts, operator = f"{described(lease, CLUSTERS[cluster.api.kube.side])}, and did not release it", self.ports.operator
         if not (operator.can_answer(severe=True, name=self.plan) and operator.confirm_typed(f"{facts}. {question}", self.plan)):
-            hint = f"migrate {self.command()} --confirm {self.plan} (takes over)"
+            hint = Hint(f"migrate {self.command()} --confirm {self.plan}", "takes over")
             why = f"{facts}. If that computer still works, continue there"
             safe = "No cluster was changed. This folder moves nothing before a takeover."
             raise Locked("the Lease of another operator has expired, and was not taken over", why=why, safe=safe, hint=hint)
@@ -358,7 +359,9 @@ class Leases:
 
     def _lose(self, why: str) -> None:
         safe = "Completed steps are recorded, and no change was sent after this was noticed."
-        self._lost = LeaseLost("this command has lost its Lease", why=why, safe=safe, hint="migrate state restore (to take the migration back)")
+        self._lost = LeaseLost(
+            "this command has lost its Lease", why=why, safe=safe, hint=Hint("migrate state restore", "to take the migration back")
+        )
 
     def _release_all(self) -> None:
         """A Lease that stays held does no harm: it expires, and this folder can take it at once. K3s is last, because it is taken first."""

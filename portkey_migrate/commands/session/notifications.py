@@ -6,17 +6,19 @@ screen and in the log.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from datetime import datetime
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 from zoneinfo import ZoneInfo
 
 from portkey_migrate.apps.assignment.pods import interrupted_apps
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
+from portkey_migrate.core import events
 from portkey_migrate.core.errors import MigrateError, NeedsOperator
+from portkey_migrate.core.events import Event
 from portkey_migrate.core.model import AppInventory, Plan
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
@@ -26,8 +28,8 @@ from portkey_migrate.systems.settings import MATCHER, AlertmanagerSettings, Sett
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.prompts import Prompt
+    from portkey_migrate.core.events import EventHandler
     from portkey_migrate.core.ports import Clock
-    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.moves.engine.subjects import Subjects
     from portkey_migrate.systems.messenger import Messenger, Unsent
 
@@ -117,7 +119,7 @@ class Notifications:
 
     # ---- during a command ----
 
-    def on_event(self, event: Mapping[str, Any], subjects: Subjects) -> None:
+    def on_event(self, event: Event, subjects: Subjects) -> None:
         """Called with each event of the engine, also during a downtime. So it reads the journal only before one."""
         if self._messenger is None or event.get("event") == "wait":
             return
@@ -151,7 +153,7 @@ class Notifications:
         if apps:
             self.tell(messages.restarting(apps, slow))
 
-    def _on_begin(self, event: Mapping[str, Any], app: str, subjects: Subjects) -> None:
+    def _on_begin(self, event: events.Begin | events.Resumed, app: str, subjects: Subjects) -> None:
         if self._alertmanager is None or app in self._namespaces:
             return
         subject = subjects.find(f"app/{app}")
@@ -195,8 +197,8 @@ class Notifications:
 
     def on_error(self, error: MigrateError) -> None:
         """Tells the operator that a move has stopped."""
-        if isinstance(error, NeedsOperator) and "failed_transition" in error.data:
-            self.tell(messages.parked(error.data["failed_transition"]["subject"].id))
+        if isinstance(error, NeedsOperator) and error.move is not None:
+            self.tell(messages.parked(error.move.subject.id))
 
     def close_and_report(self, log: Callable[[], AbstractContextManager[EventHandler]]) -> None:
         """For the end of a command. `log` opens the log again, for the last problems."""

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.cluster.names import MADE_BY, is_key, key_prefix, lineage_of
 from portkey_migrate.core.errors import Locked, NotServed, OlderJournal, OtherJournal, SendError, Unreachable
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def refuse_running_command(kube: Kube, lease: Lease) -> None:
     """Raises `Locked` if a command holds the Lease."""
     if lease.is_live:
         why = f"{described(lease, CLUSTERS[kube.side])}. If that command has died, its Lease expires in {lease.seconds_left + 1:.0f} s"
-        raise Locked("another operator is moving this cluster", why=why, hint="migrate state restore (if the other computer is lost)")
+        raise Locked("another operator is moving this cluster", why=why, hint=Hint("migrate state restore", "if the other computer is lost"))
 
 
 def described(lease: Lease, cluster: str) -> str:

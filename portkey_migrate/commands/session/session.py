@@ -1,13 +1,15 @@
-"""Connects the plan, the journal, the systems and the engine for one command.
+"""Connects the plan, the journal, the systems and the engine for one command. `cli/run_command.py` opens it, and the verb calls one method.
 
-`open` is for commands that change something and takes the lock. `view` is for read-only commands.
+`open` is for commands that change something, and takes the lock. `view` is for read-only commands. Both build each object from those before it:
+
+    plan, journal -> connections -> Leases -> copies of the journal -> clusters -> subjects -> write-ahead -> transitions
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -26,17 +28,19 @@ from portkey_migrate.commands.session.recovery.from_snapshots import FromSnapsho
 from portkey_migrate.commands.session.recovery.unrestored import mark_restored, refuse_unrestored
 from portkey_migrate.commands.session.trial import Trial, with_proposal
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
+from portkey_migrate.core import events
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
+from portkey_migrate.core.events import Event, EventHandler
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK
-from portkey_migrate.core.ports import Clock
+from portkey_migrate.core.ports import Clock, Ports
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import formats, hmac_keys, outages, seal, state_files
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
-from portkey_migrate.moves.engine.clusters import Clusters, Connected
-from portkey_migrate.moves.engine.hooks import EventHandler
+from portkey_migrate.moves.engine.clusters import Clusters
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
@@ -53,6 +57,7 @@ if TYPE_CHECKING:
     from portkey_migrate.commands.report.ending import Ending
     from portkey_migrate.commands.session.leases import Leases
     from portkey_migrate.commands.session.recovery.journal_copies import JournalCopies
+    from portkey_migrate.journal.writer import Journal
 
 
 @contextmanager
@@ -63,7 +68,7 @@ def log_progress(state: Path, say: EventHandler, clock: Clock) -> Iterator[Event
     """
     file = os.fdopen(state_files.opened(state / "log.jsonl", os.O_WRONLY | os.O_APPEND | os.O_CREAT), "a", encoding="utf-8")
 
-    def report(event: Mapping[str, Any]) -> None:
+    def report(event: Event) -> None:
         say(event)
         if event.get("event") not in ("wait", "row"):
             log.write(clock, **event)
@@ -83,17 +88,26 @@ _STEP_NUMBER = re.compile(r"[0-9]{1,9}\.[0-9]{1,9}")
 
 
 @dataclass
+class CommandState:
+    """What becomes known about a command only while it runs."""
+
+    words: str = "advance"  # for a hint that repeats it, and for an operator who finds the lock held
+    is_stopping: bool = False  # the operator has pressed Ctrl-C
+
+
+@dataclass
 class Session:
     """One command that changes something."""
 
     plan: Plan
-    journal: Any
+    journal: Journal
     connections: Connections
     transitions: Transitions
     clusters: Clusters
     leases: Leases
     copies: JournalCopies
     write_ahead: WriteAhead
+    command: CommandState
 
     def advance(self, subject: str | None, to: str | None = None) -> Outcome:
         self._doing(f"advance {subject or ''}".strip())
@@ -106,7 +120,8 @@ class Session:
             outcome = Phases(self.transitions).advance(subject)
         else:
             outcome = self.transitions.advance(subject, to)
-        return self._unless_outdated(_with_next(with_proposal(self._before_takeover(outcome), self.transitions)))
+        outcome = with_proposal(self._before_takeover(outcome), self.transitions)
+        return self._unless_outdated(_with_next(outcome))
 
     def _before_takeover(self, outcome: Outcome) -> Outcome:
         """After the commit of the last app, the operator has to commit in Git. `advance` alone does not repeat a finished task."""
@@ -114,7 +129,7 @@ class Session:
         if GIT_TAKES_OVER not in self.plan.tasks or not all(subjects.reached(f"app/{name}", "committed") for name in self.plan.apps):
             return outcome
         if subjects.has_expired(subjects.find(task)):
-            outcome = replace(outcome, next=f"Next: migrate advance {task}")
+            outcome = replace(outcome, next=f"Next: migrate advance {task}", ahead="")
         elif subjects.reached(task, "done"):
             return outcome
         return replace(outcome, lines=(*outcome.lines, "Now write Talos' folder, and commit and push it: migrate git"))
@@ -127,8 +142,8 @@ class Session:
         try:
             return self._unless_outdated(_with_next(self._with_users(self._rollback(subject, to), subject)))
         except Unreachable as error:
-            if error.data.get("cluster") == "target" and not self.transitions.waiver.talos_is_off:
-                error.hint = f"migrate rollback {subject} (when Talos answers) | migrate rollback {subject} --talos-is-off"
+            if error.cluster == "target" and not self.transitions.waiver.talos_is_off:
+                error.hint = (Hint(f"migrate rollback {subject}", "when Talos answers"), f"migrate rollback {subject} --talos-is-off")
             raise
 
     def _rollback(self, subject: str, to: str | None) -> Outcome:
@@ -193,7 +208,7 @@ class Session:
                 task = subjects.find(REFRESH_TASK)
                 Refresh(subjects.full_lifecycle(task), task, "done", execution, self.transitions.fail, "done", outdated).fire()
         except MigrateError as error:
-            error.hint = "migrate refresh" if REFRESH_TASK in error.hint or not error.hint else error.hint
+            error.hint = "migrate refresh" if error.proposes(REFRESH_TASK) or not error.hint else error.hint
             raise
         if left := [part.text for part in found if part.is_wrong and not part.steps]:
             raise NeedsOperator(left[0], why=". ".join(left[1:]), safe="All else is up to date.", hint="migrate refresh")
@@ -211,14 +226,12 @@ class Session:
         self._doing("rollback all --from-snapshots")
         refuse_unrestored(self.journal, "all")
         refuse_after_finish(self.journal, "be rolled back")
-        self.connections.restores_k3s = self.connections.talos_is_off = True
-        self.transitions.waiver = Waiver(talos_is_off=True)
 
         def agreed() -> None:
             if isinstance(operator := self.connections.ports.operator, Prompter):
                 operator.options = replace(operator.options, yes=True, confirm=self.plan.name)
 
-        return FromSnapshots(self.transitions, agreed, partial(self.connections.reconnect, self.connections.hmac_key)).run()
+        return FromSnapshots(self.transitions, agreed, self.connections.reconnect).run()
 
     def resolve(self, step: str, as_: Literal["done", "undone"]) -> Outcome:
         """Records whether a call without a reply was successful, as the operator says. The next command continues from there."""
@@ -254,7 +267,7 @@ class Session:
 
     def _doing(self, what: str) -> None:
         """Records the command for an operator who finds the lock held, since the checks before a move may take minutes."""
-        self.clusters.command = what
+        self.command.words = what
         self.journal.set_activity(what)
         self.journal.flush()
 
@@ -264,7 +277,7 @@ class Session:
 
     def stop(self) -> None:
         """Ends the command after the current step."""
-        self.transitions.stopping = True
+        self.command.is_stopping = True
 
 
 def _with_next(outcome: Outcome) -> Outcome:
@@ -287,17 +300,17 @@ def _connections_for(plan: Plan, state: Path, options: Options, *, finishes: boo
         if not k3s_is_optional:
             raise
     if not journal_exists:
-        connections.set_unverified(options, {})
         connected = connections.connect()  # creates no journal if the clusters do not answer, or have one already
         other_migrations.watcher(ReadOnlyJournal(state), connections.ports.clock, other_migrations.refuse)(connected)
     return connections
 
 
-def _notify_of_questions(connections: Connections, notices: Notifications, clusters: Clusters) -> None:
-    operator = connections.ports.operator
-    if isinstance(operator, Prompter):
-        own = operator.options  # in a lab, its prompt also tells the lab
-        operator.options = replace(own, prompt=notices.asking(own.prompt, connections.ports.clock, lambda: clusters.command))
+def _notifying_of_questions(ports: Ports, notices: Notifications, command: CommandState) -> Ports:
+    if not isinstance(ports.operator, Prompter):
+        return ports
+    own = ports.operator.options  # in a lab, its prompt also tells the lab
+    options = replace(own, prompt=notices.asking(own.prompt, ports.clock, lambda: command.words))
+    return replace(ports, operator=replace(ports.operator, options=options))
 
 
 @contextmanager
@@ -318,9 +331,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         log() as write,
         ExitStack() as held,
     ):
-        connections.use(journal, finishes=finishes)
-        connections.set_unverified(options, journal.pins())
-        connections.reconnect(journal.secret_key())
+        hmac_key, command = journal.secret_key(), CommandState()
         journal.seed(plan, lifecycle)
         if fault is None:
             plan_files.save_recorded_plan(plan, state)
@@ -330,34 +341,25 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         after_the_lock.callback(notices.close_and_report, log)
         notices.report_problems()
 
-        def report(event: Mapping[str, Any]) -> None:
-            write(event)
-            notices.on_event(event, subjects)
-            write_ahead.on_event(event)
+        def plan_commands(own: Connections) -> Commands:
+            return Commands(own.ports, own.settings, folder, state, own.contexts, write, lambda: command.is_stopping, own.system)
 
-        def use(connected: Connected) -> None:
-            leases.hold(connected)
-            copies.use(connected)
-
-        clusters = Clusters(plan, journal, connections.ports, connections.connect, report)
-        leases = Leases(plan.name, journal, connections.ports, report, lambda: clusters.command, rolls_back)
-        copies = JournalCopies(journal, connections, report, leases.check)
-        clusters.on_use = use
+        ports = _notifying_of_questions(connections.ports, notices, command)
+        connections = connections.with_journal(journal, options, ports=ports, hmac_key=hmac_key, finishes=finishes, make_commands=plan_commands)
+        leases = Leases(plan.name, journal, ports, write, lambda: command.words, rolls_back)
         held.enter_context(leases.kept())
-        subjects = Subjects(plan, journal, clusters, connections.ports, stranded_apps=stranded_apps, before_change=leases.check)
-        write_ahead = subjects.write_ahead = WriteAhead(subjects, copies)
+        copies = JournalCopies(journal, connections, write, leases.check)
+        clusters = Clusters(plan, journal, ports, connections.connect, write, command=lambda: command.words, on_use=(leases.hold, copies.use))
+        subjects = Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps, before_change=leases.check)
+        write_ahead = WriteAhead(subjects, copies)
+        report = events.to_each(write, partial(notices.on_event, subjects=subjects), write_ahead.on_event)
+        waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite)
+        transitions = Transitions(subjects, report, connections.name != "real", waiver, lambda: command.is_stopping, write_ahead)
         add_rollback_recipes(subjects)
         if journal.older_copy is not None:
-            report({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
-        _notify_of_questions(connections, notices, clusters)
-        transitions = Transitions(subjects, report, rehearsal=connections.name != "real")
-        transitions.waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite)
-        connections.make_commands = lambda: Commands(
-            connections.ports, connections.settings, folder, state, connections.contexts, report, lambda: transitions.stopping,
-            connections.system,
-        )  # fmt: skip
+            write({"event": "upgraded", "format": formats.CURRENT, "copy": str(journal.older_copy)})
         try:
-            yield Session(plan, journal, connections, transitions, clusters, leases, copies, write_ahead)
+            yield Session(plan, journal, connections, transitions, clusters, leases, copies, write_ahead, command)
         except MigrateError as error:
             notices.on_error(error)
             clusters.mention_pinning(error)
@@ -368,7 +370,9 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
 
 
 @contextmanager
-def view(folder: Path, state: Path, options: Options, other_migration: Callable[[Locked], None] = other_migrations.refuse) -> Iterator[Viewer]:
+def view(
+    folder: Path, state: Path, options: Options, other_migration: Callable[[Locked], None] = other_migrations.refuse, *, finishes: bool = False
+) -> Iterator[Viewer]:
     """Reads without the lock and the Leases, and changes no cluster. `other_migration` gets the error if the clusters know another journal."""
     from portkey_migrate.journal.queries import ReadOnlyJournal
 
@@ -376,15 +380,11 @@ def view(folder: Path, state: Path, options: Options, other_migration: Callable[
     connections = environment(options, plan)
     seal.refuse_untrusted(state, connections.name)  # names from the journal are used in calls to the clusters and in commands on the Ceph host
     journal: Any = PlannedJournal(plan, ReadOnlyJournal(state))
-    connections.use(journal)
+    hmac_key = b""
     with suppress(JournalUnusable):  # without a journal or its key, Secrets can still be compared between the clusters
-        connections.reconnect(hmac_keys.load(state, journal.key_digest))
-    connections.set_unverified(options, journal.pins())
-    clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False)
-    subjects = Subjects(plan, journal, clusters, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
-
-    def list_objects(side: str, kind: str) -> Sequence[Mapping[str, Any]]:
-        return replace(subjects, connect=connections.connect).phase_context("").list(side, kind)  # `clusters` would call this again
-
-    clusters.on_use = other_migrations.watcher(journal, connections.ports.clock, other_migration, list_objects)
-    yield Viewer(plan, subjects, connections)
+        hmac_key = hmac_keys.load(state, journal.key_digest)
+    connections = connections.with_journal(journal, options, hmac_key=hmac_key, finishes=finishes)
+    unchecked = Subjects(plan, journal, connections.connect, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
+    watch = other_migrations.watcher(journal, unchecked.ports.clock, other_migration, lambda side, kind: unchecked.phase_context("").list(side, kind))
+    clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False, on_use=(watch,))
+    yield Viewer(plan, replace(unchecked, connect=clusters), connections)

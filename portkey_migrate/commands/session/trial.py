@@ -8,11 +8,11 @@ from typing import NoReturn
 
 from portkey_migrate.apps.workloads.pod_problems import log_excerpts
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, Refused, Unreachable, Usage
+from portkey_migrate.core.errors import Blocked, Interrupted, LogExcerpt, MigrateError, Refused, Unreachable, Usage
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.trials import INCONCLUSIVE, JUDGING_STEP, PASSED, TRIAL, TrialResult, trial_task
-from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
@@ -52,7 +52,7 @@ class Trial:
             if not keep:
                 self.transitions.remove_trial(self.app)
         except Interrupted as stopped:
-            stopped.hint = f"migrate try {self.app} (begins again) | migrate rollback {self.app} (only removes the trial)"
+            stopped.hint = (Hint(f"migrate try {self.app}", "begins again"), Hint(f"migrate rollback {self.app}", "only removes the trial"))
             raise
         return self._outcome(result, logs, draft.namespace, [*_port_forwards(start.context, draft)] if keep else None)
 
@@ -94,8 +94,8 @@ class Trial:
         raise self._refusal(error, self._is_removed) from error
 
     def _refusal(self, error: MigrateError, safe: str) -> Refused:
-        reason = error.data["result"].message if "result" in error.data else error.what
-        hint = error.hint or f"migrate advance {self.app} (moves it without a trial)"
+        reason = error.result.message if error.result is not None else error.what
+        hint = error.hint or Hint(f"migrate advance {self.app}", "moves it without a trial")
         return Refused(f"{self.app} cannot be tried: {reason}", why=error.why, safe=safe, hint=hint)
 
     @property
@@ -115,11 +115,11 @@ class Trial:
         if result.outcome == PASSED:
             lines = (f"{headline}.", *findings, state, *kept, f"Next, switch users over to Talos: migrate advance {self.app}")
             return Outcome(self.app, "prepared", lines=lines, details={"trial": details})
-        hints = [f"migrate try {self.app} --keep (leaves it running)"] if forwards is None else []
+        hints = [Hint(f"migrate try {self.app} --keep", "leaves it running")] if forwards is None else []
         has_worked = result.start_seconds is not None
-        hints += [] if has_worked else [f"migrate try {self.app} (after a fix)"]
-        hints += [f"migrate advance {self.app} (moves it all the same)"] if has_worked or result.outcome == INCONCLUSIVE else []
-        error = Refused(headline, why=" ".join(findings), safe=state, hint=" | ".join(hints), log_excerpts=logs)
+        hints += [] if has_worked else [Hint(f"migrate try {self.app}", "after a fix")]
+        hints += [Hint(f"migrate advance {self.app}", "moves it all the same")] if has_worked or result.outcome == INCONCLUSIVE else []
+        error = Refused(headline, why=" ".join(findings), safe=state, hint=hints, log_excerpts=logs)
         return Outcome(self.app, "prepared", error.exit, tuple(kept), error, details={"trial": details})
 
 

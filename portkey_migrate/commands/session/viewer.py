@@ -210,7 +210,6 @@ class Viewer:
         """What `migrate finish` would do, or has done."""
         from portkey_migrate.commands.session.finish import Finisher
 
-        self.connections.use(self.subjects.journal, finishes=True)
         return Finisher(Transitions(self.subjects, lambda _: None), self.connections, state).preview()
 
     def plan_of(self, subject: str) -> preview.PlanView:

@@ -45,7 +45,7 @@ class SharedContext(Context):
         try:
             objects = self.list(ref.system, ref.kind, ref.namespace)
         except Unreachable as error:
-            if not error.data.get("status"):
+            if not error.status:
                 raise
             return super().get(ref)  # our role may read the object, but not list its kind
         by_name = self.remembered(f"{ref.system} {ref.kind} in {ref.namespace}", lambda: {one["metadata"]["name"]: one for one in objects})
@@ -81,7 +81,7 @@ class SharedContext(Context):
         try:
             everywhere = super().list(system, kind)
         except Unreachable as error:
-            if not error.data.get("status"):
+            if not error.status:
                 raise
             self._refused.add((system, kind))
             return super().list(system, kind, namespace)

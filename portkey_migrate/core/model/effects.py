@@ -35,7 +35,6 @@ POSTPONED = "postponed:target"
 #: A restore records what it finds in the clusters at its own time. These texts mark such records, so that screens do not show them as new:
 #: the first is the `who` of a transition and the `sent_under` of an attempt, the second the message of a result.
 LOST_COMPUTER = "the lost computer"
-DONE_ON_LOST_COMPUTER = f"done on {LOST_COMPUTER}"
 _REVERSED = {
     "starts": "stops", "blocks-starts": "allows-starts", "blocks-writer": "allows-writer", "backs-up": "stops-backups",
     "stops": "starts", "allows-starts": "blocks-starts", "allows-writer": "blocks-writer", "stops-backups": "backs-up",

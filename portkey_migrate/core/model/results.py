@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
+from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.text import visible
 
@@ -36,7 +37,7 @@ class CheckResult:
     verdict: Verdict
     values: Mapping[str, Any] = field(default_factory=dict)  # such as value and threshold; never a secret
     message: str = ""  # one sentence for the operator: what was observed
-    fix: str = ""  # lines to commit or commands to run; only the functions below join several lines
+    fixes: tuple[Fix, ...] = ()  # lines to commit or commands to run
     watch: Ref | None = None  # objects whose change can change the result; None: the engine polls
     waits_for: str = ""  # for `not-yet`: the missing condition, as listed in the `waits` of a rehearsal
 
@@ -44,9 +45,14 @@ class CheckResult:
     def passes(self) -> bool:
         return self.verdict in ("ok", "warn", "skip")
 
-    def changed(self, **values: Any) -> CheckResult:
+    @property
+    def fix(self) -> str:
+        """The fixes as one text, for JSON and the journal."""
+        return "\n".join(map(str, self.fixes))
+
+    def changed(self, fix: Fixes | None = None, **values: Any) -> CheckResult:
         """A copy with other values in some fields."""
-        return replace(self, **values)
+        return replace(self, fixes=self.fixes if fix is None else _lines(fix), **values)
 
 
 def ok(why: str = "", **values: Any) -> CheckResult:
@@ -58,15 +64,15 @@ def skip(why: str, **values: Any) -> CheckResult:
     return CheckResult("skip", values, why)
 
 
-def warn(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+def warn(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
     return CheckResult("warn", values, why, _lines(fix))
 
 
-def block(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+def block(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
     return CheckResult("block", values, why, _lines(fix))
 
 
-def unknown(why: str, fix: str | Iterable[str] = "", **values: Any) -> CheckResult:
+def unknown(why: str, fix: Fixes = "", **values: Any) -> CheckResult:
     return CheckResult("unknown", values, why, _lines(fix))
 
 
@@ -88,10 +94,11 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     """The most severe result, with the messages and the fixes of all that are as severe. `none`: if there are no results."""
     ranked = sorted(results, key=lambda result: ("block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
     worst = [result for result in ranked if result.verdict == ranked[0].verdict]
-    messages, fixes = dict.fromkeys(result.message for result in worst), dict.fromkeys(result.fix for result in worst if result.fix)
-    return worst[0].changed(message="; ".join(messages), fix="\n".join(fixes))
+    messages, fixes = dict.fromkeys(result.message for result in worst), dict.fromkeys(result.fixes for result in worst)
+    return worst[0].changed(message="; ".join(messages), fix=[line for lines in fixes for line in lines])
 
 
-def _lines(fix: str | Iterable[str]) -> str:
+def _lines(fix: Fixes) -> tuple[Fix, ...]:
     """Escapes line breaks inside each line: one in an object's name could otherwise add a command for the operator to run."""
-    return "\n".join(map(visible, [fix] if isinstance(fix, str) else fix))
+    lines = (Fix(line) if isinstance(line, str) else line for line in ([fix] if isinstance(fix, (str, Fix)) else fix))
+    return tuple(replace(line, text=visible(line.text), to_copy=visible(line.to_copy)) for line in lines if str(line))

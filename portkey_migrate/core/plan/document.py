@@ -148,7 +148,7 @@ class Document:
 
     def _mapping(self, node: Any, loc: tuple[str | int, ...]) -> dict[str, Any] | Undecided:
         if [key.value for key, _ in node.value] == [DECIDE]:
-            self._add_fault(node, loc, _question(self.convert(node.value[0][1], loc)))
+            self._add_fault(node, loc, _question(self.convert(node.value[0][1], loc)), is_undecided=True)
             return Undecided()
         made: dict[str, Any] = {}
         for key_node, value_node in node.value:
@@ -173,8 +173,9 @@ class Document:
                 self._add_fault(source, (*loc, _MERGE), "should be another mapping, or a list of them")
         return merged
 
-    def _add_fault(self, node: Any, loc: Loc, what: str, got: str = "") -> None:
-        self.faults.append(Fault(self.file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(map(str, loc)), what, got))
+    def _add_fault(self, node: Any, loc: Loc, what: str, got: str = "", *, is_undecided: bool = False) -> None:
+        mark = node.start_mark
+        self.faults.append(Fault(self.file, mark.line + 1, mark.column + 1, ".".join(map(str, loc)), what, got, is_undecided=is_undecided))
 
 
 def first_bytes(path: Path) -> bytes:

@@ -22,6 +22,7 @@ class Fault:
     what: str
     got: str = ""
     secret: bool = False
+    is_undecided: bool = False  # the value is a `decide:` that the operator has yet to answer
 
     def __str__(self) -> str:
         where = f"{self.path}: " if self.path else ""

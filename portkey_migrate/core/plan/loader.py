@@ -65,7 +65,7 @@ _TASK_KEYS = ("ask", "run", "done", "timeout", "undo", "overrides", "copies")
 
 
 def load(folder: Path, names: Names) -> Plan:
-    """Loads the plan from `folder`/phases. Raises `NoPlan`, or `PlanInvalid` with all faults in `data["faults"]`."""
+    """Loads the plan from `folder`/phases. Raises `NoPlan`, or `PlanInvalid` with all faults."""
     folder = folder.absolute()
     phases = folder / "phases"
     if not phases.is_dir():
@@ -80,7 +80,8 @@ def load(folder: Path, names: Names) -> Plan:
             gc.enable()
     if loader.faults or plan is None:
         faults = messages(loader.faults)
-        raise PlanInvalid(f"the plan has {count(len(faults), 'fault')}", why=faults[0], hint="migrate lint", faults=faults)
+        undecided = [text for text in messages(fault for fault in loader.faults if fault.is_undecided) if text in faults]
+        raise PlanInvalid(f"the plan has {count(len(faults), 'fault')}", why=faults[0], hint="migrate lint", faults=faults, undecided=undecided)
     return plan
 
 

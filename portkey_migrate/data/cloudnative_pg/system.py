@@ -211,7 +211,7 @@ class PostgresClusters(HelperPods, System):
         result = self._run([*self._kubectl(pod.system), "exec", *place, "--", *words], timeout)
         if result.code:
             why = visible(next(iter(result.stderr.splitlines()), "no message"))[:200]
-            raise Unreachable(f"PostgreSQL in {pod.name} on the {pod.system} does not answer", why=why, answered=True)
+            raise Unreachable(f"PostgreSQL in {pod.name} on the {pod.system} does not answer", why=why)
         return result.stdout
 
 

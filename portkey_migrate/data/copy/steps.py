@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.cluster.workloads import claims_of_pods
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
@@ -235,7 +236,7 @@ class CopyVolume(_OfPass):
             return warn(f"left to the last pass, because {status['unread']}", "apply the roles that `migrate roles` prints")
         line, is_hidden = status["line"], status["unread"] and status["phase"] != "Pending"
         warning = status.get("warning") or (f"its progress is unknown: {status['unread']}" if is_hidden else "")
-        progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, context)
+        progress = ", ".join(_figures(line)) if "bytes_total" in line else self._start_of(warning, line.get("reason", ""), context)
         values = {RETRY_AFTER: self._pause(context), SEND_AGAIN: self._needs_reminder(status, context)}
         share = {PROGRESS: line["bytes"] / line["bytes_total"]} if line.get("bytes_total") else {}
         return not_yet(progress, None, "the files to arrive", **values, **share)
@@ -261,7 +262,7 @@ class CopyVolume(_OfPass):
             where, fix = self._where_kept(kept, context)
             values |= {LEFTOVER: kept["folder"], LEFTOVER_TEXT: ". ".join([*warnings, where])}
             text = text if self.copies_back else where
-        return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings]), fix)
+        return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings])).changed(fix=Fix(to_copy=fix))
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
@@ -290,12 +291,12 @@ class CopyVolume(_OfPass):
                 return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
         return {}
 
-    def _start_of(self, warning: str, context: Context) -> str:
+    def _start_of(self, warning: str, reason: str, context: Context) -> str:
         """Why no files arrive yet."""
         pods = [(ref, context.get(ref).object) for ref in map(self._pass.pod, self._pass.sides())]
         problems = [f"on the {ref.system}: {why}" for ref, pod in pods if pod is not None and (why := explain(context, ref, [pod])[0])]
         is_early = context.seconds_since(f"began:{self.name}") < _USUAL_START
-        if warning.startswith("No connection") and (is_early or value_at(pods[0][1], "status.phase") == "Pending"):
+        if reason == "no-connection" and (is_early or value_at(pods[0][1], "status.phase") == "Pending"):
             warning = f"its Pod on the {self._pass.receiver} is starting"
         return "; ".join([warning or "the pass is starting", *problems])
 

@@ -11,6 +11,7 @@ from typing import Any
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Database
 from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
@@ -62,14 +63,14 @@ def databases_can_be_read(context: Context) -> CheckResult:
 
 def _try_login(context: Context, database: Database) -> CheckResult:
     place = f"{database.member.rpartition('/')[2]}/{database.container}"
-    entry = f"phases/apps.yaml: databases: {{{place}:"
-    login = f"name a login in {entry} {{user: NAME, password-variable: NAME}}}}"
+    entry = f"databases: {{{place}:"
+    login = Fix("name a login in phases/apps.yaml", f"{entry} {{user: NAME, password-variable: NAME}}}}")
     try:
         answer = databases_of(context).login(place_of(context, "source", database.member, database.container))
     except Blocked as error:
         return unknown(error.what, cluster="source")
     except Unreachable as error:
-        return block(_with_reason(error), [login, f"or if it is no database: {entry} none}}"], cluster="source")
+        return block(_with_reason(error), [login, Fix("or if it is no database", f"phases/apps.yaml: {entry} none}}")], cluster="source")
     if answer["scope"] != "all":
         return warn(f"in {place} only the databases of user {answer['user']} can be counted and dumped. All files move", login, cluster="source")
     return ok(f"{place} as {answer['user']}")

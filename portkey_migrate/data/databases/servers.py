@@ -140,13 +140,13 @@ class Databases(System):
         """How many lines of a file contain a text. `where`: see `pod_of`."""
         result = self._run(self._words(where, "grep", "-cF", "-e", text, file), timeout)
         if not result.stdout.strip().isdigit():  # the exit status is also 1 if no line contains it
-            raise Unreachable(f"{file} in {where['pod']} cannot be read", why=problem_in(result.stderr), answered=True)
+            raise Unreachable(f"{file} in {where['pod']} cannot be read", why=problem_in(result.stderr))
         return int(result.stdout)
 
     def _query(self, where: Mapping[str, Any], action: Action, timeout: float) -> Sequence[str]:
         result = self._run(self._script(where, action), timeout)
         if result.code:
-            raise Unreachable(f"the database in {where['pod']} does not answer", why=problem_in(result.stderr), answered=True)
+            raise Unreachable(f"the database in {where['pod']} does not answer", why=problem_in(result.stderr))
         return [line.replace("\t", "|") for line in result.stdout.split("\n") if line.strip()]
 
     def _script(self, where: Mapping[str, Any], action: Action) -> Sequence[str]:

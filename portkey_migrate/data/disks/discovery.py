@@ -18,6 +18,7 @@ from portkey_migrate.apps.storage.ways import local_path
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Volume, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
@@ -69,7 +70,7 @@ def _target(app: App, node: str, context: Context) -> tuple[str, str]:
     later = {*dropwhile(lambda subject: subject != f"app/{app.name}", subjects)}
     names, possible = context.plan.node_names, sorted({*joined, *(name for name in context.plan.nodes if f"node/{name}" not in later)} - {node})
     if names.get(node) == node or (node not in names and len(possible) > 1):
-        fix = f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}"
+        fix = FileEdit(to_copy=f"phases/migration.yaml: node-names: {{{node}: NODE}}, with one of {listed(possible)}")
         refuse(app, f"the plan does not say to which machine of Talos the disk of {node} is carried", fix)
     name = names.get(node) or "".join(possible)
     return name, joined.get(name, "")
@@ -81,13 +82,13 @@ def read_location(app: App, machine: str, folder: str, context: Context) -> Loca
     try:
         place = Location.parse(hosts_of(context).output(machine, locate(folder)))
     except Unreachable as error:
-        refuse(app, f"the disk with {where} is not known: {error.what}: {error.why}", error.hint)
+        refuse(app, f"the disk with {where} is not known: {error.what}: {error.why}", [Fix(to_copy=str(hint)) for hint in error.hints])
     for obstacle, fix in _obstacles(app, place):
         refuse(app, f"{where} cannot move with its disk: {obstacle}", fix)
     return place
 
 
-def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str]]:
+def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str | Fix]]:
     if is_needed_by_system(place.mount):
         yield f"it is on {place.mount}, which the system needs", f"mount its disk, or {_COPY_IT}"
     if place.file_system not in FILE_SYSTEMS or not place.uuid:
@@ -102,7 +103,7 @@ def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str]]:
         fix = f"in /etc/fstab, give {place.mount} the option nofail, and not x-systemd.automount"
         yield f"the machine has to start without it, and /etc/fstab has {place.options or 'no entry'} for it", fix
     if app.strategy == ROLLING and app.outage < _MINUTES_TO_CARRY * 60:
-        yield "the limit for the downtime leaves no time to carry it", f"phases/apps.yaml: outage: {_MINUTES_TO_CARRY}m, or more"
+        yield "the limit for the downtime leaves no time to carry it", FileEdit(to_copy=f"phases/apps.yaml: outage: {_MINUTES_TO_CARRY}m, or more")
 
 
 def _other_users(app: App, disk: DataDisk, volumes: Sequence[Volume], assignment: Assignment) -> Iterator[str]:

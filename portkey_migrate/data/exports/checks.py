@@ -10,6 +10,7 @@ from portkey_migrate.apps.nodes.k3s_servers import address_of as machine_address
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
@@ -30,9 +31,10 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     machines |= {name: name for name in machines.values()}
     values = {"value": host or place, "cluster": "source"}
     if host == "localhost" or host.startswith("127."):
-        return block(f"{host} is another machine for each Pod", "phases/migration.yaml: all-at-once: exports", **values)
+        return block(f"{host} is another machine for each Pod", FileEdit(to_copy="phases/migration.yaml: all-at-once: exports"), **values)
     if host in machines:
-        return block(f"{machines[host]} becomes a Talos machine, and holds the exports", "phases/migration.yaml: all-at-once: exports", **values)
+        fix = FileEdit(to_copy="phases/migration.yaml: all-at-once: exports")
+        return block(f"{machines[host]} becomes a Talos machine, and holds the exports", fix, **values)
     if own_name in machines:
         return block(
             f"this machine, {own_name}, becomes a Talos machine. It holds the state of the migration", "run `migrate` on another computer", **values
@@ -40,7 +42,7 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     services = context.list("source", "Service")
     served = {address for service in services for address in (*published_addresses(service), *(value_at(service, "spec.externalIPs") or ()))}
     if host and (host in served or any(covers(name, host) for name in host_names(context, "source", with_excluded=True))):
-        return block(f"K3s serves {host}, where the exports are", "phases/migration.yaml: all-at-once: exports", **values)
+        return block(f"K3s serves {host}, where the exports are", FileEdit(to_copy="phases/migration.yaml: all-at-once: exports"), **values)
     place = f"the exports are on {host}" if host else "the exports are in a folder of this machine"
     return _warning_about_key(context) or ok(place, **values)
 
@@ -49,7 +51,7 @@ def _warning_about_key(context: Context) -> CheckResult | None:
     key = exports_of(context).key()
     if key["copied"] or not key["exists"]:
         return None
-    fix = private_copy_command(key["file"], key["copy"] or "FOLDER/restic-password")
+    fix = Fix(to_copy=private_copy_command(key["file"], key["copy"] or "FOLDER/restic-password"))
     return warn(f"{key['file']} is the only copy of the password of the exports", fix, cluster="source")
 
 
@@ -60,9 +62,9 @@ def k3s_objects_are_exported(context: Context) -> CheckResult:
         found = context.get(Ref(EXPORTS, OBJECTS, "", "k3s")).object
     except Unreachable as error:
         options = ["--repo", exports_of(context).repository(), "--password-file", exports_of(context).key()["file"]]
-        return block(f"{error.what}: {error.why}", shell_line(["restic", "snapshots", *options]), cluster="source")
+        return block(f"{error.what}: {error.why}", Fix(to_copy=shell_line(["restic", "snapshots", *options])), cluster="source")
     if found is None:
-        return block("the repository does not contain the objects of K3s", "migrate advance task export-k3s", cluster="source")
+        return block("the repository does not contain the objects of K3s", Fix(to_copy="migrate advance task export-k3s"), cluster="source")
     return ok("the objects of K3s are exported", cluster="source")
 
 
@@ -71,7 +73,7 @@ def everything_is_exported(context: Context) -> CheckResult:
     """All apps are stopped and exported, and the repository contains the objects of K3s."""
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", EXPORTED)]
     if left:
-        return block(f"not exported yet: {listed(left, _SHOWN)}", "migrate advance", cluster="source")
+        return block(f"not exported yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate advance"), cluster="source")
     objects = k3s_objects_are_exported(context)
     if not objects.passes:
         return objects
@@ -92,7 +94,7 @@ def downtime_is_within_limit(context: Context) -> CheckResult:
     values = {"value": round(total), "threshold": round(limit), "cluster": "source"}
     text = f"expected downtime: about {_about(total)}, limit {as_in_a_plan(limit)}. The longest parts: {longest}"
     if total > limit:
-        return block(text, "phases/migration.yaml: all-at-once: outage", **values)
+        return block(text, FileEdit(to_copy="phases/migration.yaml: all-at-once: outage"), **values)
     return ok(text, **values, **{FOR_THE_QUESTION: f"E{text[1:]}."})
 
 
@@ -104,8 +106,8 @@ def _about(seconds: float) -> str:
 def only_k3s_runs(context: Context) -> CheckResult:
     """Every machine is back on K3s, so nothing on Talos uses the data of the app."""
     if "source" not in context.sides:
-        return block("K3s does not run", "migrate rollback all", cluster="source")
+        return block("K3s does not run", Fix(to_copy="migrate rollback all"), cluster="source")
     left = [name for name in context.plan.nodes if context.migration.reached(f"node/{name}", "detached")]
     if left:
-        return block(f"{listed(left, _SHOWN)} became Talos machines", f"migrate rollback node {left[-1]}", cluster="source")
+        return block(f"{listed(left, _SHOWN)} became Talos machines", Fix(to_copy=f"migrate rollback node {left[-1]}"), cluster="source")
     return ok("all machines run K3s", cluster="source")

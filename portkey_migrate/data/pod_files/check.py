@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import Fix, Fixes, file_lines
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn
 from portkey_migrate.core.sizes import MIB, mebibytes
@@ -91,7 +92,7 @@ def _folders_named_after_pod(context: Context, container: Container) -> Iterator
         if not (rules.is_scratch(folder, container.mount_of(folder)) or _is_left_behind(context, parent)):
             what = f"{container.namespace}/{container.workload}:{folder} is named after its Pod, and the next Pod has another name"
             keep = f"to keep that name, set `hostname: {container.pod_name}` in the template of its Pods."
-            fix = [keep, "Or, if the app does not need the folder, add to phases/migration.yaml:", *_entries([parent])]
+            fix: Fixes = [keep, "Or, if the app does not need the folder, add to phases/migration.yaml:", *_entries([parent])]
             yield block(what, fix, cluster=container.side)
 
 
@@ -165,17 +166,19 @@ def _named(things: Iterable[object]) -> str:
     return listed([*dict.fromkeys(map(str, things))], _SHOWN)
 
 
-def _fix(context: Context, findings: Sequence[Finding]) -> list[str]:
+def _fix(context: Context, findings: Sequence[Finding]) -> list[str | Fix]:
     return [
         "save it first, while nobody uses the app. Each change of the workload deletes it too:",
-        *(command for finding in findings for command in _save_commands(context, finding)),
+        *(Fix(to_copy=command) for finding in findings for command in _save_commands(context, finding)),
         "Then restore it into a persistent volume (docs/pod-files.md). Or, to go on without it, add to phases/migration.yaml:",
         *_entries(findings),
     ]
 
 
-def _entries(findings: Sequence[Finding]) -> list[str]:
-    return ["leave-behind:", "  pod-files:", *(f"  - {json.dumps(entry)}" for entry in dict.fromkeys(finding.entry for finding in findings))]
+def _entries(findings: Sequence[Finding]) -> list[Fix]:
+    return file_lines(
+        "leave-behind:", "  pod-files:", *(f"  - {json.dumps(entry)}" for entry in dict.fromkeys(finding.entry for finding in findings))
+    )
 
 
 def _save_commands(context: Context, finding: Finding) -> Iterator[str]:

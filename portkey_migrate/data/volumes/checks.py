@@ -14,6 +14,7 @@ from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.ways import REBIND
@@ -48,7 +49,7 @@ def volume_is_retained(context: Context) -> CheckResult:
     found = ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained)
     values = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
     for side, name, policy in not_retained:
-        patch = f"kubectl --context {shell_word(side.upper())} patch pv/{shell_word(name)} -p {shell_word(_RETAIN)}"
+        patch = Fix(to_copy=f"kubectl --context {shell_word(side.upper())} patch pv/{shell_word(name)} -p {shell_word(_RETAIN)}")
         return block(f"the reclaim policy of PersistentVolume {name} on the {side} is {policy or 'not known: it does not exist'}", patch, **values)
     return ok("the reclaim policy is Retain on both clusters", **values)
 
@@ -69,7 +70,7 @@ def target_claim_leaves_its_volume(context: Context) -> CheckResult:
         persistent_volume = context.get(Ref("target", "PersistentVolume", "", name)).object
         policy = value_at(persistent_volume or {}, POLICY)
         if persistent_volume is not None and policy != "Retain":
-            patch = f"kubectl --context TARGET patch pv {shell_word(name)} -p {shell_word(_RETAIN)}"
+            patch = Fix(to_copy=f"kubectl --context TARGET patch pv {shell_word(name)} -p {shell_word(_RETAIN)}")
             why = f"PersistentVolume {name} on the target has the reclaim policy {policy}: deleting its claim would also delete the source's image"
             return block(why, patch, value=policy, threshold="Retain", cluster="target")
     return ok("the reclaim policy on the target is Retain", value="Retain", threshold="Retain", cluster="target")
@@ -104,7 +105,8 @@ def claim_is_bound(context: Context) -> CheckResult:
             )
     values = {"value": len(volumes) - len(wrong), "threshold": len(volumes), "cluster": "source"}
     if wrong:
-        return block("; ".join(wrong), [f"kubectl describe pvc -n {shell_word(namespace)}" for namespace in inventory.namespaces], **values)
+        fixes = [Fix(to_copy=f"kubectl describe pvc -n {shell_word(namespace)}") for namespace in inventory.namespaces]
+        return block("; ".join(wrong), fixes, **values)
     places = [f"{volume.claim} is bound to {f'{volume.pool}/{volume.image}' if volume.image else volume.volume}, {volume.size}" for volume in volumes]
     return ok(", ".join(places) or f"no claim; the app writes to {', '.join(map(str, (*inventory.shares, *inventory.disks)))}", **values)
 
@@ -216,7 +218,7 @@ def storage_drivers_are_on_target(context: Context) -> CheckResult:
     for driver in sorted(needed.keys() - {"", *provisioners}):
         if context.get(Ref("target", "CSIDriver", "", driver)).object is None:
             claim = f"{needed[driver].namespace}/{needed[driver].claim}"
-            fix = f"install it on Talos, or copy the files: phases/apps.yaml: method: copy, volumes: {{{claim}: copy}}"
+            fix = Fix("install it on Talos, or copy the files", f"phases/apps.yaml: method: copy, volumes: {{{claim}: copy}}")
             return block(f"Talos has no CSI driver {driver}, which claim {claim} needs", fix, cluster="target")
     return ok(f"Talos has {', '.join(sorted(filter(None, needed)))}" if any(needed) else "no volume needs a CSI driver", cluster="target")
 
@@ -268,7 +270,8 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     other_users = [*_foreign_pods(context, reused), *(_other_volumes(context) if reused else ())]
     values = {"value": len(other_users), "threshold": 0, "cluster": "both"}
     if other_users:
-        return block("; ".join(other_users), [f"kubectl get pods -n {shell_word(namespace)} -o wide" for namespace in inventory.namespaces], **values)
+        fixes = [Fix(to_copy=f"kubectl get pods -n {shell_word(namespace)} -o wide") for namespace in inventory.namespaces]
+        return block("; ".join(other_users), fixes, **values)
     return ok("only the app's own Pods use the volume", **values)
 
 

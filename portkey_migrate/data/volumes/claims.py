@@ -19,6 +19,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import is_stateful_set
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Volume, escape_key, flatten, value_at
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
@@ -207,9 +208,9 @@ def statefulsets_keep_their_claims(context: Context) -> CheckResult:
             deletes = [when for when in _RETAIN if value_at(spec, f"{_RETENTION}.{when}") == "Delete"]
             if deletes and (spec.get("volumeClaimTemplates") or value_at(spec, "storage.volumeClaimTemplate")):
                 patch = ["patch", member.kind.lower(), member.name, "--type=merge", "-p", json.dumps({"spec": {_RETENTION: _RETAIN}})]
-                fix = [
+                fix: Fixes = [
                     "set Retain where the app is defined (Git, or the values of its chart), or:",
-                    kubectl_line(context, side, member.namespace, patch),
+                    Fix(to_copy=kubectl_line(context, side, member.namespace, patch)),
                 ]
                 kind = member.kind.partition(".")[0]
                 what = f"{kind} {member.name} on {CLUSTERS[side]} would delete its claims: its {_RETENTION} has {deletes[0]}: Delete"
@@ -244,10 +245,11 @@ def _has_its_volume(context: Context, volume: Volume) -> CheckResult:
         problem = "is being deleted" if claim.deleting else "was deleted"
     else:
         problem = "has lost its volume" if is_lost else f"has the volume {bound_to}" if bound_to else "has no volume"
-    accept = kubectl_line(context, "source", volume.namespace, ["annotate", "pvc", volume.claim, f"{REPLACES}={volume.volume}"])
+    accept = Fix(to_copy=kubectl_line(context, "source", volume.namespace, ["annotate", "pvc", volume.claim, f"{REPLACES}={volume.volume}"]))
     fix, state = ["to start the app on another volume, create the claim, put the data into it, and confirm:", accept], "no longer exists"
     if context.get(Ref("source", "PersistentVolume", "", volume.volume)).object is not None:
-        release = kubectl_line(context, "source", "", ["patch", "pv", volume.volume, "--type=merge", "-p", '{"spec":{"claimRef":{"uid":null}}}'])
+        patch = ["patch", "pv", volume.volume, "--type=merge", "-p", '{"spec":{"claimRef":{"uid":null}}}']
+        release = Fix(to_copy=kubectl_line(context, "source", "", patch))
         fix, state = [f"create the claim again with `volumeName: {volume.volume}`, and let it bind:", release, f"or {fix[0]}", accept], "still exists"
     what = f"claim {volume.namespace}/{volume.claim} on K3s {problem}. Its volume {volume.volume} {state}"
     return block(what, fix, value=bound_to or "none", threshold=volume.volume, cluster="source")

@@ -15,6 +15,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX, is_default_class
 from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Volume, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
@@ -110,7 +111,7 @@ def _dangers(volume: Volume, context: Context) -> Iterator[CheckResult]:
     if copy.object is None or (original := context.get(Ref("source", CLAIM, *place)).object) is None:
         return
     if context.uses("target", FLUX) and (command := KeepFromFlux(*place).command(context)):
-        yield block(f"claim {name} on Talos differs from Git, so Flux would fail or delete it", command)
+        yield block(f"claim {name} on Talos differs from Git, so Flux would fail or delete it", Fix(to_copy=command))
     if deployer_of(original, RELEASE) or _application_of(original, context):
         yield from _refusals(original, differences(original, copy.object["spec"], context), "target", context)
 
@@ -135,7 +136,7 @@ def _refusals(original: Object, fields: list[str], side: str, context: Context) 
         if side == "source" and {*fields} <= {CLASS, _SIZE} and (storage_class := original["spec"].get(CLASS)):
             fix = [f"# let Talos have a StorageClass {storage_class},", "# and give the volume no class or size in phases/apps.yaml, or", *fix]
         what = f"{deployer} could not apply claim {key.namespace}/{key.name} on Talos: its copy differs in {listed(fields)}, which cannot change"
-        yield block(what, [*fix, _annotate(key, side, f"{ACCEPTED}=true", context)])
+        yield block(what, file_lines(*fix, _annotate(key, side, f"{ACCEPTED}=true", context)))
 
 
 def _application_of(claim: Object, context: Context) -> Object | None:

@@ -20,6 +20,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import WORKLOADS, claims_of_pods
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Change, Fields, Observation, Plan, Ref, Volume, flatten, value_at
 from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings, way_of_folder
 from portkey_migrate.core.steps import OnRollback
@@ -44,17 +45,18 @@ def _volume(app: App, folder: str, users: Sequence[Workload], ways: Ways, *, cop
     uses, give_up = f"{users[0].name} uses the folder {folder} of its K3s node", f"leave-behind: [{folder}]"
     way = way_of_folder(folder, app.volumes)
     if way == COPY and not copies:
-        refuse(app, f"{uses}, which its method does not copy", f"phases/apps.yaml: method: copy, or if the app does not need the files: {give_up}")
+        remedy = FileEdit(to_copy=f"phases/apps.yaml: method: copy, or if the app does not need the files: {give_up}")
+        refuse(app, f"{uses}, which its method does not copy", remedy)
     names = {f"{workload.kind} {workload.namespace}/{workload.name}" for workload in users}
     nodes = {node for data in ways.node_folders if data.name == folder and data.user in names for node in data.machines}
     settings = app.volumes.get(folder, VolumeSettings())
     if settings.way not in ("", way):
-        refuse(app, f"{uses}, so its way cannot be {settings.way}", f"phases/apps.yaml: volumes: {{{folder}: {way}}}")
+        refuse(app, f"{uses}, so its way cannot be {settings.way}", FileEdit(to_copy=f"phases/apps.yaml: volumes: {{{folder}: {way}}}"))
     shared = _other_user(folder, names, nodes, ways) if way == COPY else ""
     if obstacle := _obstacle(app, folder, users, nodes) or shared:
-        fix = f"put the files into a claim or on a share, or if the app does not need them: phases/apps.yaml: {give_up}"
         keep = f"if it is on a disk with only data: volumes: {{{folder}: disk}}. Otherwise " if obstacle == shared else ""
-        refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", keep + fix)
+        fix = Fix(f"{keep}put the files into a claim or on a share, or if the app does not need them", f"phases/apps.yaml: {give_up}")
+        refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", fix)
     namespace, claim = users[0].namespace, re.sub(r"[^a-z0-9]+", "-", f"{app.name}{folder}".lower())[-_LONGEST_NAME:].strip("-")
     return Volume(
         namespace=namespace,

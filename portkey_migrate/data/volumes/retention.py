@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_owned
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
@@ -40,7 +41,7 @@ class ProtectCopy(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.is_noop:
             return super().verify(change, context)
-        fix = "" if change.after is None else self.command(context)
+        fix = "" if change.after is None else Fix(to_copy=self.command(context))
         return warn(f"{change.ref} is not protected, because `migrate` may not patch it", fix) if fix else ok("nothing has to change")
 
     def command(self, context: Context) -> str:

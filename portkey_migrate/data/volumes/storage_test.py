@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image, with_requests
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Item, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, flatten, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
@@ -105,7 +106,7 @@ class MakeTestObject(Step):
         status, watch = seen.object.get("status", {}), Ref("target", change.ref.kind, NAMESPACE, "")
         if change.ref.kind == "Pod":
             if status.get("phase") == "Failed":
-                logs = shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object])
+                logs = Fix(to_copy=shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object]))
                 return block(f"{self.object}: the Pod has failed: it {why_it_failed(seen.object)}", logs)
             if status.get("phase") == "Succeeded":
                 return ok("the Pod has succeeded")

@@ -72,7 +72,9 @@ class VolumeCopy(Program):
             return self.asked_at
         if self.receiver is not None and not self._is_alive(world, self.receiver):
             self._disconnect(world)
-            self._write(warning=f"No connection to {self.request['to']}: the other side has closed the connection. Trying again")
+            self._write(
+                warning=f"No connection to {self.request['to']}: the other side has closed the connection. Trying again", reason="no-connection"
+            )
         return self._connect(world, now) if self.receiver is None else self._copy(world, now)
 
     def _start(self, world: Simulation) -> Exit | None:
@@ -154,7 +156,7 @@ class VolumeCopy(Program):
         if not isinstance(other, VolumeCopy) or other.options is None or other.options.side != "receive":
             if now >= self.patient_until:
                 return self._failed(now, f"No connection: {address} refused it", "no-connection")
-            self._write(warning=f"No connection to {address}: Connection refused. Trying again")
+            self._write(warning=f"No connection to {address}: Connection refused. Trying again", reason="no-connection")
             return now + 1.0
         if other._key(world) != self._key(world):  # noqa: SLF001 (a process of the same program)
             other._write(warning="A connection was refused, because the other side has another key")  # noqa: SLF001 (a process of the same program)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Confirm, Recipe
 from portkey_migrate.core.model import Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
@@ -29,7 +30,8 @@ def k3s_disk_is_kept(context: Context) -> CheckResult:
     vm = context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}
     if machine.volume in {str(value).partition(",")[0] for value in vm.get("config", {}).values()}:
         return ok(f"{machine.volume} is kept", cluster="proxmox")
-    return block(f"{machine.volume} with K3s no longer exists, so {node.name} cannot return to K3s", "qm config " + str(node.vm), cluster="proxmox")
+    fix = Fix(to_copy="qm config " + str(node.vm))
+    return block(f"{machine.volume} with K3s no longer exists, so {node.name} cannot return to K3s", fix, cluster="proxmox")
 
 
 @check(scenario="k3s-disk-attached", reads=("proxmox",), sources="facts/proxmox#detached-disks")
@@ -43,7 +45,7 @@ def k3s_disk_is_detached(context: Context) -> CheckResult:
     config = (context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}).get("config", {})
     device = next((key for key, value in config.items() if value.partition(",")[0] == machine.volume and not key.startswith("unused")), "")
     if device:
-        fix = shell_line(["qm", "set", str(node.vm), "--delete", device])
+        fix = Fix(to_copy=shell_line(["qm", "set", str(node.vm), "--delete", device]))
         return block(f"VM {node.vm} has the disk with K3s again, as {device}", fix, value=device, threshold="none", cluster="proxmox")
     return ok(f"{machine.volume} is detached", cluster="proxmox")
 

@@ -11,6 +11,7 @@ from portkey_migrate.apps.nodes.k3s_servers import ETCD, REMOVE, is_removed, is_
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import KURED_LOCK
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.text import age, count
@@ -38,7 +39,7 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
     sick = _unhealthy(members)
     values = {"value": len(members) - len(sick), "threshold": len(members), "cluster": "source"}
     if sick:
-        return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", "kubectl get nodes", **values)
+        return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", Fix(to_copy="kubectl get nodes"), **values)
     if not members:
         return ok("K3s has no etcd members", **values)
     locks = "".join(annotations_of(found).get(KURED_LOCK, "") for found in context.list("source", "DaemonSet"))
@@ -74,15 +75,14 @@ def k3s_removes_no_member(context: Context) -> CheckResult:
         return unknown("the machine is not known here", cluster="source")
     if "source" not in context.sides and not context.machine.is_last_server:
         last = _last_server(context)
-        return block(
-            f"no server of K3s is left that this machine could join{f'; the last one was {last}' if last else ''}",
-            f"migrate rollback node {last}" if last else "",
-        )
+        fix = Fix(to_copy=f"migrate rollback node {last}") if last else ""
+        return block(f"no server of K3s is left that this machine could join{(f'; the last one was {last}' if last else '')}", fix)
     node = _members(context).get(context.machine.name) if "source" in context.sides else None
     annotations = value_at(node, "metadata.annotations") or {}
     if node is not None and (_is_deleted(node) or (annotations.get(REMOVE) == "true" and not is_removed(node))):
         why = f"K3s is still removing the etcd member of {context.machine.name}"
-        return not_yet(why, _NODES, "K3s to remove the etcd member", cluster="source").changed(fix=f"migrate advance node {context.machine.name}")
+        fix = Fix(to_copy=f"migrate advance node {context.machine.name}")
+        return not_yet(why, _NODES, "K3s to remove the etcd member", cluster="source").changed(fix=fix)
     return ok("no removal is pending", cluster="source")
 
 
@@ -124,7 +124,7 @@ def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
         return warn("K3s has no etcd: back up /var/lib/rancher/k3s/server/db and its token yourself", cluster="source")
     copies = [one for one in context.list("hosts", "SnapshotCopy") if one["intact"]]
     values: dict[str, Any] = {"threshold": "24 h", "cluster": "source"}
-    again = "migrate advance task k3s-etcd-snapshot"
+    again = Fix(to_copy="migrate advance task k3s-etcd-snapshot")
     if not copies:
         return block("no snapshot of K3s' etcd is on this machine", again, value="none", **values)
     made = datetime.fromtimestamp(copies[-1]["created"], tz=UTC)
@@ -140,7 +140,7 @@ def _has(context: Context, size: int) -> CheckResult:
     values = {"value": len(members) - len(sick), "threshold": size, "cluster": "source"}
     if len(members) != size or sick:
         why = f"; not working: {', '.join(sick)}" if sick else ""
-        return block(f"K3s' etcd has {count(len(members), 'member')}, not {size}{why}", "kubectl get nodes", **values)
+        return block(f"K3s' etcd has {count(len(members), 'member')}, not {size}{why}", Fix(to_copy="kubectl get nodes"), **values)
     return ok(f"{size} of {size} members vote: {', '.join(sorted(members))}", **values)
 
 

@@ -15,6 +15,7 @@ from portkey_migrate.apps.nodes.k3s_servers import machine_of, ready_servers, se
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import STOPPED_NODE, Change, Fields, Node, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import OnRollback, Step
@@ -180,7 +181,7 @@ _BOARD = (
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 _BY_HAND = (
     "install Talos by hand, with the board's image from factory.talos.dev on a new card or disk (docs/machines.md, Boards). Then, in a new folder:",
-    "migrate init --target-context NAME",
+    Fix(to_copy="migrate init --target-context NAME"),
 )
 
 
@@ -257,12 +258,13 @@ def _vm(context: Context, node: Node) -> CheckResult:
         return ok("the machine is not a VM of Proxmox", cluster="proxmox")
     # A rollback changes disks only if the K3s disk was detached, and everything else is about the system with K3s.
     if vm["protected"] and (not context.rolling_back or f"detach-disk:{node.vm}" in context.changes):
-        return block(f"VM {node.vm} is protected, so no disk can be detached", f"qm set {shell_word(node.vm)} --protection 0", cluster="proxmox")
+        fix = Fix(to_copy=f"qm set {shell_word(node.vm)} --protection 0")
+        return block(f"VM {node.vm} is protected, so no disk can be detached", fix, cluster="proxmox")
     if context.rolling_back:
         return ok(f"VM {node.vm} can get its K3s disk back", cluster="proxmox")
     if vm["under_ha"]:
         why = f"VM {node.vm} is managed by HA, which cuts its power if a shutdown takes too long"
-        return block(why, shell_line(["ha-manager", "remove", f"vm:{node.vm}"]), cluster="proxmox")
+        return block(why, Fix(to_copy=shell_line(["ha-manager", "remove", f"vm:{node.vm}"])), cluster="proxmox")
     if not vm["volume"] or vm["volume"].startswith("/"):
         why = f"VM {node.vm} does not start from a volume of a Proxmox storage, so a rollback could not attach its K3s disk again"
         return block(why, f"remove `vm:` of {node.name} from the plan, and convert it as a machine without Proxmox", cluster="proxmox")
@@ -282,13 +284,14 @@ def _firmware(context: Context, node: Node) -> CheckResult:
     started, processor, sse4, board, *_ = f"{printed}\n\n\n\n".splitlines()
     firmware, *secure_boot = started.split() or [""]
     if firmware not in ("bios", "uefi") or not processor:
-        return unknown(f"the firmware of {node.name} cannot be read", "migrate doctor", cluster="source")
+        return unknown(f"the firmware of {node.name} cannot be read", Fix(to_copy="migrate doctor"), cluster="source")
     if refusal := _refusal_of_board(node, processor, board, firmware, has_sse4=bool(sse4)):
         return refusal
     vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if vm and vm["firmware"] != firmware:
         why = f"{node.name} was started with {firmware.upper()}, and its next start would be with {vm['firmware'].upper()}, which cannot start K3s"
-        return block(why, f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}", cluster="proxmox")
+        fix = Fix(to_copy=f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}")
+        return block(why, fix, cluster="proxmox")
     if not vm and secure_boot == ["1"] and "secureboot" not in node.machine.installer:
         return block(
             f"Secure Boot is on in the firmware of {node.name}, so the Talos ISO would not start",
@@ -308,6 +311,6 @@ def _refusal_of_board(node: Node, processor: str, board: str, firmware: str, *, 
         return block(why, f"remove {node.name} from phases/, and use another machine", cluster="source")
     for key, image in (("iso", node.machine.iso if node.vm else ""), ("installer", "" if node.config else node.machine.installer)):
         if other := next((name for name in _ARCHITECTURES.values() if name in image and architecture not in image), ""):
-            fix = f"set for {node.name} in phases/migration.yaml: {key}: {image.replace(other, architecture)}"
+            fix = Fix(f"set for {node.name} in phases/migration.yaml", f"{key}: {image.replace(other, architecture)}")
             return block(f"{node.name} is {architecture}, and {image} is for {other}", fix, cluster="source")
     return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from typing import Any
 
@@ -14,6 +14,7 @@ from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, SHOW_
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.hints import Fix, Fixes, file_lines
 from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import listed
@@ -47,12 +48,14 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
     expected, _ = _expected(context, (name for name, app in plan.apps.items() if (app.copies or app.keeps_disks) and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
-    result = result.changed(fix=f"the apps with this data have to be {state} first: migrate status") if later.passes else later
+    result = result.changed(fix=Fix(f"the apps with this data have to be {state} first", "migrate status")) if later.passes else later
     if all(elsewhere.values()):
         return result
-    advice = f"a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:\n{SHOW_REPLICAS}"
+    advice = "a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:"
+    first, *rest = result.fixes or [Fix()]
+    fix = [Fix(advice), Fix(to_copy=SHOW_REPLICAS), replace(first, text=f"Otherwise, {first.text}"), *rest]
     why = f"No other machine is known to keep a healthy replica of {listed([data.name for data in elsewhere if not elsewhere[data]], _SHOWN)}"
-    return result.changed(message=f"{result.message}. {why}", fix=f"{advice}\nOtherwise, {result.fix}")
+    return result.changed(message=f"{result.message}. {why}", fix=fix)
 
 
 def _replicas_elsewhere(context: Context, found: Sequence[Data], machine: str) -> dict[Data, frozenset[str]]:
@@ -153,9 +156,9 @@ def _left_behind(plan: Plan, apps: Iterable[str]) -> Iterator[tuple[str, str]]:
     yield from ((HOST_PATHS, folder) for app in apps for folder in plan.apps[app].leave_behind)
 
 
-def _advice(lost: Sequence[Data]) -> list[str]:
+def _advice(lost: Sequence[Data]) -> list[str | Fix]:
     advice = ["move it to another computer, or into an app with `method: copy`.", "To give it up, add to phases/migration.yaml:"]
-    return [*advice, *leave_behind_lines(lost)]
+    return [*advice, *file_lines(*leave_behind_lines(lost))]
 
 
 # ---- before the last server is converted ----
@@ -184,7 +187,7 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
         return ok("each Longhorn volume of Talos has healthy replicas on two machines", **values)
     what = f"Longhorn on Talos is not known to have a second healthy replica of {listed(degraded, _SHOWN)}"
     wait = "back them up, or wait for the rebuild. A detached volume needs Longhorn's setting offline-replica-rebuilding. On Talos:"
-    fix = [wait, SHOW_REPLICAS] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
+    fix: Fixes = [wait, Fix(to_copy=SHOW_REPLICAS)] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
     return warn(what, fix, **values, **{FOR_THE_QUESTION: f"{what}, so one failed disk can lose this data."})
 
 
@@ -194,7 +197,7 @@ def everything_has_moved(context: Context) -> CheckResult:
     wanted = {**dict.fromkeys((f"app/{name}" for name in context.plan.apps), "committed"), **_nodes(context.plan)}
     left = [subject for subject, state in wanted.items() if not context.migration.reached(subject, state)]
     if left:
-        return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
+        return block(f"not moved yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate status"), value=len(left), threshold=0, cluster="source")
     folders = (folder for app in context.plan.apps.values() for folder in app.leave_behind)
     given_up = sorted({*folders, *(name for names in context.plan.leave_behind.values() for name in names)})
     named = f"They can have the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."

@@ -11,6 +11,7 @@ from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_relay
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown
@@ -35,7 +36,7 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
     """Every app has moved, and no route of K3s leads users to a Pod there, unless it is left behind or the platform of Talos serves it too."""
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", "committed")]
     if left:
-        return block(f"not moved yet: {listed(left, _SHOWN)}", "migrate status", value=len(left), threshold=0, cluster="source")
+        return block(f"not moved yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate status"), value=len(left), threshold=0, cluster="source")
     k3s = read_cluster(context, "source")
     if unread := _unread(k3s):
         return unknown(f"K3s does not list {unread}", "apply the roles that `migrate roles` prints", cluster="source")
@@ -85,10 +86,8 @@ def _names(paths: Sequence[ServedPath]) -> list[str]:
     return sorted({path.name for path in paths})
 
 
-def _advice(ending: Sequence[ServedPath]) -> list[str]:
+def _advice(ending: Sequence[ServedPath]) -> list[str | Fix]:
     return [
         "add each app to phases/apps.yaml. For a part of the platform, create its route on Talos. To give them up, add to phases/migration.yaml:",
-        "leave-behind:",
-        "  objects:",
-        *(f"  - {route}" for route in sorted({path.route for path in ending})),
+        *file_lines("leave-behind:", "  objects:", *(f"  - {route}" for route in sorted({path.route for path in ending}))),
     ]

@@ -55,7 +55,7 @@ _CASE = "test_all_at_once.py::test_one_machine_moves_in_one_evening_and_no_write
 _SOURCES = "facts/talos#a-second-virtual-address"
 _API_PORT = 6443
 _NOT_ASKED = "the plan does not ask Talos to take over the address of K3s"
-_OR_NOT = "or remove `takes-over-vip` from phases/migration.yaml"
+_DO_WITHOUT = "remove `takes-over-vip` from phases/migration.yaml"
 
 
 @check(real_case=_CASE, when="moving", reads=("talos",), sources=_SOURCES)
@@ -64,11 +64,11 @@ def k3s_address_is_free(context: Context) -> CheckResult:
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
     if "source" in context.sides:
-        return block(f"K3s still answers, and two clusters must not have {address}", f"switch K3s off, {_OR_NOT}", cluster="source")
+        return block(f"K3s still answers, and two clusters must not have {address}", f"switch K3s off, or {_DO_WITHOUT}", cluster="source")
     if any(context.exists(Ref("talos", VIRTUAL_ADDRESS, machine, address)) for machine in running_control_planes(context)):
         return ok(f"Talos has begun to take over {address}", cluster="talos")
     if context.try_port(address, _API_PORT, "", 3.0, 0.0).connection != CLOSED:
-        return block(f"something answers at {address}:{_API_PORT}", f"switch off what has this address, {_OR_NOT}", cluster="source")
+        return block(f"something answers at {address}:{_API_PORT}", f"switch off what has this address, or {_DO_WITHOUT}", cluster="source")
     return ok(f"nothing answers at {address}:{_API_PORT}", cluster="source")
 
 
@@ -78,13 +78,13 @@ def talos_accepts_k3s_address(context: Context) -> CheckResult:
     if not (address := taken_over_address(context.plan)):
         return skip(_NOT_ASKED)
     if not (machines := running_control_planes(context)):
-        return block("Talos reports no control plane", _OR_NOT.removeprefix("or "), cluster="target")
+        return block("Talos reports no control plane", _DO_WITHOUT, cluster="target")
     for machine in machines:
         if reason := talos_of(context).try_virtual_address(machine, address):
-            return block(f"{machine} refuses the address {address}: {reason}", f"correct its configuration, {_OR_NOT}", cluster="talos")
+            return block(f"{machine} refuses the address {address}: {reason}", f"correct its configuration, or {_DO_WITHOUT}", cluster="talos")
     if len(machines) > 1 and (alone := [machine for machine in machines if len(talos_of(context).discovered(machine)) <= 1]):
         why = f"discovery has found no other machine on {', '.join(alone)}, so apps can be down for a minute while an API server restarts"
-        return warn(why, f"let the machines reach Talos' discovery service, {_OR_NOT}", cluster="talos")
+        return warn(why, f"let the machines reach Talos' discovery service, or {_DO_WITHOUT}", cluster="talos")
     return ok(f"{address} is valid for {', '.join(machines)}", cluster="talos")
 
 

@@ -9,6 +9,7 @@ from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, is_kured
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.sizes import GIB, MIB
@@ -79,7 +80,7 @@ def proxmox_has_room(context: Context) -> CheckResult:
     space = proxmox_of(context).storage(host, storage)
     values: dict[str, Any] = {"value": f"{space.get('free', 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
     if not space:
-        return block(f"{host} has no storage {storage}", "set target: {machines: {storage: …}} in phases/migration.yaml", **values)
+        return block(f"{host} has no storage {storage}", Fix("set target", "{machines: {storage: …}} in phases/migration.yaml"), **values)
     if space["free"] < needed:
         return block(
             f"{storage} on {host} has {values['value']} free, and the new disk needs {values['threshold']}", f"pvesm status # on {host}", **values
@@ -105,7 +106,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
     iso = node.machine.iso
     values = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
     if not iso:
-        return block("the plan names no Talos ISO", "set target: {machines: {iso: …}} in phases/migration.yaml", **values)
+        return block("the plan names no Talos ISO", Fix("set target", "{machines: {iso: …}} in phases/migration.yaml"), **values)
     if not proxmox_of(context).has_iso(host, iso):
         return block(f"{host} does not have {iso}", "download the nocloud ISO from factory.talos.dev to this storage", **values)
     return ok(f"{host} has {iso}", **values)
@@ -123,7 +124,7 @@ def reboots_are_paused(context: Context) -> CheckResult:
         if is_kured(one) and KURED_LOCK not in (value_at(one, "metadata.annotations") or {}):
             active.append(f"kured ({namespace})")
             lock = f'{KURED_LOCK}={{"nodeID":"manual"}}'
-            fixes.append(shell_line(["kubectl", "-n", namespace, "annotate", f"daemonset/{name}", lock]))
+            fixes.append(Fix(to_copy=shell_line(["kubectl", "-n", namespace, "annotate", f"daemonset/{name}", lock])))
     nodes = [one["metadata"]["name"] for one in context.list("source", "Node")]
     for node in nodes:
         machine = machine_of(context, node)
@@ -131,7 +132,7 @@ def reboots_are_paused(context: Context) -> CheckResult:
             if timer["active"]:
                 name = timer["metadata"]["name"]
                 active.append(f"{name} on {node}")
-                fixes.append(shell_line(hosts_of(context).command(machine, f"systemctl disable --now {name}")))
+                fixes.append(Fix(to_copy=shell_line(hosts_of(context).command(machine, f"systemctl disable --now {name}"))))
     values = {"value": len(active), "threshold": 0, "cluster": "source"}
     if active:
         return block(f"these can reboot a machine during the conversion: {', '.join(active)}", fixes, **values)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from portkey_migrate.apps.nodes.node_liveness import LEASE_NAMESPACE
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import OnRollback
@@ -46,7 +47,7 @@ class RestoreVm(VmStep):
         if task.get("status") != "stopped":
             return not_yet(f"VM {self.vm} is being restored", watch=Ref(SYSTEM, "VM", "", ""), waits_for="Proxmox to finish its task")
         if not is_success(str(task["exitstatus"])):
-            return block(f"VM {self.vm}: {task['exitstatus']}", shell_line(["qm", "listsnapshot", str(self.vm)]))
+            return block(f"VM {self.vm}: {task['exitstatus']}", Fix(to_copy=shell_line(["qm", "listsnapshot", str(self.vm)])))
         return ok(f"VM {self.vm} has the content of {self.snapshot}")
 
 

@@ -13,6 +13,7 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import lineage_of, own_snapshots, transition_number
 from portkey_migrate.core.errors import Blocked, Usage
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Item, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
@@ -95,14 +96,14 @@ def _task_result(change: Change, context: Context) -> CheckResult:
     if deleted if change.after is None else exists:
         return ok(f"VM {vm}: snapshot {name} {'is deleted' if change.after is None else 'exists'}", vm=vm, exitstatus=exit_status)
     if exit_status and not is_success(exit_status) and not any(own in exit_status for own in _OWN_REQUEST_ERRORS):
-        return block(f"VM {vm}: {exit_status}", f"qm listsnapshot {shell_word(vm)}", vm=vm, exitstatus=exit_status)
+        return block(f"VM {vm}: {exit_status}", Fix(to_copy=f"qm listsnapshot {shell_word(vm)}"), vm=vm, exitstatus=exit_status)
     return not_yet(f"VM {vm}: snapshot {name} {'still exists' if change.after is None else 'does not exist yet'}", watch=watch, waits_for=ends, vm=vm)
 
 
 # ---- checks ----
 
 LIMIT = timedelta(hours=24)
-_AGAIN = "migrate advance task vm-snapshots"
+_AGAIN = Fix(to_copy="migrate advance task vm-snapshots")
 
 
 def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
@@ -151,7 +152,7 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
         return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
     if missing:
         why = f"the storage of {', '.join(_named(context, name) for name in missing)} cannot take snapshots; make a backup instead"
-        return warn(why, shell_line(["vzdump", *(context.plan.vms[name] for name in missing)]), **values)
+        return warn(why, Fix(to_copy=shell_line(["vzdump", *(context.plan.vms[name] for name in missing)])), **values)
     return ok(f"{len(newest)} of {len(newest)} VMs have a snapshot", **values)
 
 
@@ -187,7 +188,7 @@ def only_own_snapshots_hold_k3s_disks(context: Context) -> CheckResult:
         names = [str(snapshot["name"]) for snapshot in context.list("proxmox", "Snapshot", str(node.vm))] if node.vm and node.new is None else []
         for name in sorted(set(names) - set(own_snapshots(names))):
             foreign.append(f"{name} of {node.name}")
-            fixes.append(shell_line(["qm", "delsnapshot", str(node.vm), name]))
+            fixes.append(Fix(to_copy=shell_line(["qm", "delsnapshot", str(node.vm), name])))
     values: dict[str, Any] = {"value": len(foreign), "threshold": 0, "cluster": "proxmox"}
     if foreign:
         return block(f"these snapshots use the disks: {', '.join(foreign)}", fixes, **values)

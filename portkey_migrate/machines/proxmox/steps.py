@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, MachineSettings, Node, NodeInventory, Observation, Ref, split_path
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
@@ -50,7 +51,7 @@ class VmStep(Step):
             return ok(f"VM {self.vm} {self.outcome}", vm=self.vm)
         error = str(task.get("exitstatus", "")) if task else ""
         if error and not is_success(error) and not any(own in error for own in _OWN_REQUEST_ERRORS):
-            return block(f"VM {self.vm}: {error}", f"qm config {shell_word(self.vm)}", vm=self.vm, exitstatus=error)
+            return block(f"VM {self.vm}: {error}", Fix(to_copy=f"qm config {shell_word(self.vm)}"), vm=self.vm, exitstatus=error)
         return not_yet(f"VM {self.vm} is not changed yet", watch=watch, waits_for=ends, vm=self.vm)
 
 
@@ -135,7 +136,7 @@ class AttachNewDisk(VmStep):
         if not key:
             return result
         why = change.sent_only.get(KEPT_BECAUSE) or "a snapshot of the VM uses it"
-        delete = shell_line(["qm", "set", str(self.vm), "--delete", key])
+        delete = Fix(to_copy=shell_line(["qm", "set", str(self.vm), "--delete", key]))
         return warn(f"{volume} stays as {key} of VM {self.vm}: {why}", delete, **{LEFTOVER: volume})
 
 

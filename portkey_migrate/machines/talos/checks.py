@@ -11,6 +11,7 @@ from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.model.talos_settings import minor, plan_problems
@@ -67,15 +68,16 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
     """`talosctl` has the minor version of Talos that the plan installs."""
     wanted = context.plan.target.facts.get("talos", "")
     if not wanted:
-        return unknown("the plan does not say which version of Talos the machines get", f"target: {{talos: {PROPOSED_TALOS}}}", cluster="talos")
+        fix = Fix(to_copy=f"target: {{talos: {PROPOSED_TALOS}}}")
+        return unknown("the plan does not say which version of Talos the machines get", fix, cluster="talos")
     try:
         found = talos_of(context).version()
     except Usage as error:  # it is not installed, which is reported like a failed check
-        return block(error.what, download(wanted), value="", threshold=wanted, cluster="talos")
+        return block(error.what, [Fix(to_copy=line) for line in download(wanted)], value="", threshold=wanted, cluster="talos")
     values = {"value": found, "threshold": wanted, "cluster": "talos"}
     if minor(found) != minor(wanted):
         why = f"talosctl is {found or 'of an unknown version'}, and the machines get Talos {wanted}"
-        return block(why, download(wanted), **values)
+        return block(why, [Fix(to_copy=line) for line in download(wanted)], **values)
     return ok(f"talosctl is {found}", **values)
 
 
@@ -89,8 +91,8 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
     if secrets["copied"]:
         return ok(f"{secrets['copy']} has the same content", **values)
     copy = secrets["copy"] or "FOLDER/secrets.yaml"
-    fix = private_copy_command(secrets["file"], copy)
-    settings = [] if secrets["copy"] else ["# then add to your settings: talos: {backup: FOLDER}"]
+    fix = Fix(to_copy=private_copy_command(secrets["file"], copy))
+    settings = [] if secrets["copy"] else [FileEdit(to_copy="# then add to your settings: talos: {backup: FOLDER}")]
     return warn(f"{secrets['file']} is the only copy of the new cluster's secrets", [fix, *settings], **values)
 
 
@@ -132,13 +134,14 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     machine = talos_of(context).machine(address)
     values = {"value": machine["stage"], "threshold": "maintenance", "address": address, "cluster": "talos"}
     if machine["configured"]:
-        return block(f"{name} ({address}) has a configuration already", talosctl_line(context, address, "get", "machinestatus"), **values)
+        fix = Fix(to_copy=talosctl_line(context, address, "get", "machinestatus"))
+        return block(f"{name} ({address}) has a configuration already", fix, **values)
     if machine["stage"] != "maintenance":
         return not_yet(f"{name} ({address}) {state_of(machine)}", watch=_MACHINES, waits_for="the machine to start from the ISO", **values)
     macs = talos_of(context).macs(address)
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
-        return unknown(f"the MAC address of {name} is not known", "add it to the node in phases/migration.yaml: mac: ADDRESS", **values)
+        return unknown(f"the MAC address of {name} is not known", Fix("add it to the node in phases/migration.yaml", "mac: ADDRESS"), **values)
     if wanted not in macs:
         owner = _owner(context, macs)
         return block(f"the machine at {address} is {owner}, not {name}: it has the MAC address {', '.join(macs)} and not {wanted}",
@@ -164,7 +167,7 @@ def install_disk_is_known(context: Context) -> CheckResult:
     recorded = value_at(sent.sent_only, "setup.disk") if sent is not None and not context.node.config else None
     if recorded and recorded not in (disks[0].name, *disks[0].links):
         why = f"the recorded configuration names {recorded}, and the disk for Talos is {disks[0]}"
-        return block(why, f"migrate rollback node {context.node.name}", cluster="talos")
+        return block(why, Fix(to_copy=f"migrate rollback node {context.node.name}"), cluster="talos")
     return ok(f"Talos will be installed on {' or '.join(map(str, disks))}", value=name, cluster="talos")
 
 
@@ -191,7 +194,7 @@ def node_has_joined(context: Context) -> CheckResult:
     is_control_plane = context.node is None or context.node.becomes == CONTROL_PLANE
     if is_control_plane and (etcd := talos_of(context).etcd_service(address))["state"] == "Failed":
         why = f"etcd on {name} has failed, and tries again only after a restart of the machine: {etcd['event']}"
-        return block(why, [talosctl_line(context, address, "reboot"), "migrate advance"], cluster="talos")
+        return block(why, [Fix(to_copy=talosctl_line(context, address, "reboot")), Fix(to_copy="migrate advance")], cluster="talos")
     node = next((one for one in context.list("target", "Node") if one["metadata"]["name"] == name), None)
     values: dict[str, Any] = {"value": "missing" if node is None else "Ready" if is_node_ready(node) else "NotReady", "threshold": "Ready"}
     values["cluster"] = "target"
@@ -241,7 +244,7 @@ def talos_is_not_bootstrapped(context: Context) -> CheckResult:
     with_data = [one.name for one in installed if context.get(one).object is not None]
     values = {"value": len(with_data), "threshold": 0, "cluster": "talos"}
     if with_data:
-        return block(f"etcd was bootstrapped already: {', '.join(with_data)} has data", "migrate history task/bootstrap-etcd", **values)
+        return block(f"etcd was bootstrapped already: {', '.join(with_data)} has data", Fix(to_copy="migrate history task/bootstrap-etcd"), **values)
     return ok(f"no etcd data on {', '.join(one.name for one in installed) or 'any machine'}", **values)
 
 
@@ -249,7 +252,7 @@ def talos_is_not_bootstrapped(context: Context) -> CheckResult:
 def talos_is_bootstrapped(context: Context) -> CheckResult:
     """The etcd of Talos has a full member, so that other control planes can join it."""
     if context.node is not None and not context.has_target:
-        return block("the new cluster does not exist yet", "migrate advance task bootstrap-etcd", cluster="talos")
+        return block("the new cluster does not exist yet", Fix(to_copy="migrate advance task bootstrap-etcd"), cluster="talos")
     first = first_control_plane(context)
     members = talos_of(context).members(first.namespace)
     full = [one["name"] for one in members if not one["learner"]]
@@ -281,12 +284,12 @@ def target_is_unused(context: Context) -> CheckResult:
     others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
     values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
     if apps or others:
-        hint = f"migrate rollback app/{apps[0]} --to planned" if apps else f"migrate rollback node/{others[0]}"
+        hint = Fix(to_copy=f"migrate rollback app/{apps[0]} --to planned") if apps else Fix(to_copy=f"migrate rollback node/{others[0]}")
         return block(f"these are on the new cluster: {', '.join([*apps, *others])}", hint, **values)
     with suppress(Unreachable):  # afterwards the rollback of its machine cannot ask the cluster for data
         for name in sorted(nodes):
             if found := data_on(context, name):
-                return block(f"{name} has data of the new cluster: {listed(found, _SHOWN)}", f"migrate rollback node/{name}", **values)
+                return block(f"{name} has data of the new cluster: {listed(found, _SHOWN)}", Fix(to_copy=f"migrate rollback node/{name}"), **values)
     return ok("nothing else is on the new cluster", **values)
 
 
@@ -300,7 +303,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     down = sorted(one["metadata"]["name"] for one in nodes if not is_node_ready(one))
     values = {"value": len(nodes) - len(down), "threshold": len(nodes) or 1, "cluster": "target"}
     if down or not nodes:
-        fix = f"{kube_of(context, 'target').kubectl()} get nodes"
+        fix = Fix(to_copy=f"{kube_of(context, 'target').kubectl()} get nodes")
         return block(f"not Ready: {', '.join(down)}" if nodes else "the new cluster has no node", fix, **values)
     return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
 
@@ -319,8 +322,10 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     if own:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
     allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
-    fixes = [talosctl_line(context, control_plane_addresses(context)[name], "patch", "machineconfig", "--patch", allow) for name in refusing]
-    fixes.append("# if a configuration has a KubeNodeConfig, remove the taint there instead")
+    fixes = [
+        Fix(to_copy=talosctl_line(context, control_plane_addresses(context)[name], "patch", "machineconfig", "--patch", allow)) for name in refusing
+    ]
+    fixes.append(FileEdit(to_copy="# if a configuration has a KubeNodeConfig, remove the taint there instead"))
     return block(f"these control planes accept no Pods: {', '.join(refusing)}", fixes, **values)
 
 
@@ -354,9 +359,8 @@ def talos_etcd_is_healthy(context: Context) -> CheckResult:
     sick = sorted(name for name in names if members.get(name, True) or name not in answering)
     values: dict[str, Any] = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
     if sick or not names:
-        return block(
-            f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", _list_members(context, answering), **values
-        )
+        fix = Fix(to_copy=_list_members(context, answering))
+        return block(f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", fix, **values)
     return ok(f"{len(names)} of {len(names)} members answer", **values)
 
 
@@ -368,7 +372,8 @@ def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
     values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
-        return block(f"the etcd of Talos has {count(len(members), 'member')}, not {_ETCD_SIZE}{why}", _list_members(context, answering), **values)
+        fix = Fix(to_copy=_list_members(context, answering))
+        return block(f"the etcd of Talos has {count(len(members), 'member')}, not {_ETCD_SIZE}{why}", fix, **values)
     return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
 
 
@@ -384,7 +389,7 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         apps = [app for app in context.plan.apps if context.migration.reached(f"app/{app}", "quiesced")]
         # No app can return to K3s before its last server has.
         if apps and not (context.machine is not None and context.machine.is_last_server):
-            fix = f"if Talos will not answer again: migrate rollback app {apps[0]} --talos-is-off"
+            fix = Fix("if Talos will not answer again", f"migrate rollback app {apps[0]} --talos-is-off")
             result = not_yet(f"{error.what}, and these apps are there: {', '.join(apps)}", waits_for="etcd to choose a leader")
             return result.changed(fix=fix, values={RETRY_AFTER: 2.0, "cluster": "talos"})
         return warn(f"{error.what}: nobody knows whether its etcd works without {name}", cluster="talos")
@@ -396,7 +401,8 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         return _ends_cluster(context, name).changed(values=values)
     if len(working) < needed:
         silent = ", ".join(sorted({*others} - {*working}))
-        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
+        remedy = Fix(to_copy=_list_members(context, answering))
+        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", remedy, **values)
     return ok(f"{len(working)} of {len(others)} other members answer", **values)
 
 
@@ -406,14 +412,12 @@ def _ends_cluster(context: Context, name: str) -> CheckResult:
     nodes = [node for node in plan.nodes if node != name and context.migration.reached(f"node/{node}", "joined")]
     if nodes:
         phase = plan.phase_of(f"node/{name}")  # also rolls back what creates the cluster
-        return block(
-            f"no other control plane of Talos answers, and these nodes would lose their cluster: {', '.join(nodes)}",
-            f"migrate rollback phase {phase}",
-        )
+        fix = Fix(to_copy=f"migrate rollback phase {phase}")
+        return block(f"no other control plane of Talos answers, and these nodes would lose their cluster: {', '.join(nodes)}", fix)
     apps = [app for app in plan.apps if context.migration.reached(f"app/{app}", "prepared")]
     if apps:
         why = f"no other control plane of Talos answers, and these apps are there: {', '.join(apps)}"
-        return block(why, f"migrate rollback app {apps[0]} --to planned")
+        return block(why, Fix(to_copy=f"migrate rollback app {apps[0]} --to planned"))
     return warn(f"the etcd of Talos has no other member that answers: the new cluster ends with {name}")
 
 

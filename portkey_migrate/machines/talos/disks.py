@@ -15,6 +15,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import LOCAL_PATH
 from portkey_migrate.core.errors import Blocked, MigrateError
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Plan, Ref, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.sizes import GIB
@@ -72,7 +73,7 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     has_more = any(value_at(document, key) for document in documents for key in ("provisioning", "discovery", "machine.disks"))
     if min(rooms) <= 0 or sum(measured) + images > sum(rooms) or max(measured, default=0) > max(rooms):
         if unread := [name for name, size in disks.items() if not size]:
-            return unknown(f"it is not known which disk Talos gets on {', '.join(unread)}", f"migrate preflight node {unread[0]}")
+            return unknown(f"it is not known which disk Talos gets on {', '.join(unread)}", Fix(to_copy=f"migrate preflight node {unread[0]}"))
         return warn(f"{found}, without the volumes that your patches configure", fix) if has_more else block(found, fix)
     if replicas and (lack := _lack_for_longhorn(context, replicas, disks, fix, has_more=has_more)):
         return lack

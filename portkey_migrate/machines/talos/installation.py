@@ -18,6 +18,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
@@ -35,11 +36,8 @@ from portkey_migrate.systems.talos.documents import documents_in, documents_of, 
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 
 _CASES = "test_talos_installation.py"
-_NAME_A_TIME_SERVER = (
-    "# add to a file of the node's `patches`:",
-    "apiVersion: v1alpha1",
-    "kind: TimeSyncConfig",
-    "ntp: {servers: [ADDRESS]}",
+_NAME_A_TIME_SERVER = file_lines(
+    "# add to a file of the node's `patches`:", "apiVersion: v1alpha1", "kind: TimeSyncConfig", "ntp: {servers: [ADDRESS]}"
 )
 
 
@@ -48,7 +46,7 @@ def each_machine(context: Context, judge: Callable[[Plan, Node, str, Hardware], 
     results: list[CheckResult] = []
     for node, address, hardware in _machines(context):
         if hardware.unread:
-            results.append(unknown(hardware.unread, "migrate doctor"))
+            results.append(unknown(hardware.unread, Fix(to_copy="migrate doctor")))
         else:
             results += judge(context.plan, node, address, hardware)
     return worst_of(results, skip("no machine of K3s was read"))
@@ -126,7 +124,7 @@ def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
     for link in network.not_reproduced(hardware, address):
         lost = f"Talos does not get the {link.kind} {link.name} of {node.name} ({', '.join(link.addresses)})"
         if link == hardware.link_with(address):
-            yield block(lost, f"give {node.name} a machine configuration of your own in phases/migration.yaml: config: FILE")
+            yield block(lost, Fix(f"give {node.name} a machine configuration of your own in phases/migration.yaml", "config: FILE"))
         elif is_patched:
             yield warn(f"{lost}, unless your patches have it")
         else:
@@ -137,11 +135,11 @@ def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
     if is_patched and len(cards) > 1:
         yield warn(f"your patches configure links, so the other cards of {node.name} get only what they say")
     if not node.vm and node.mac and node.mac != card.mac:
-        yield block(
-            f"the card of {node.name} with the address {address} is {card.mac}, not {node.mac}", f"set in phases/migration.yaml: mac: {card.mac}"
-        )
+        fix = Fix("set in phases/migration.yaml", f"mac: {card.mac}")
+        yield block(f"the card of {node.name} with the address {address} is {card.mac}, not {node.mac}", fix)
     if not node.machine.gateway and not any(route.destination == "default" for link in hardware.links for route in link.routes):
-        yield block(f"{node.name} has no default route, and the plan has no gateway", "add to phases/migration.yaml: machines: {gateway: ADDRESS}")
+        fix = Fix("add to phases/migration.yaml", "machines: {gateway: ADDRESS}")
+        yield block(f"{node.name} has no default route, and the plan has no gateway", fix)
     if not node.vm and not card.leased:
         yield warn(f"{node.name} has a fixed address, and the Talos ISO asks DHCP for one", f"reserve {address} for {card.mac} in your DHCP server")
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
@@ -187,9 +185,9 @@ def talos_secrets_fit(context: Context) -> CheckResult:
     }
     planes = [str(own[node.config]) for node in context.plan.nodes.values() if node.config and node.becomes == "controlplane"]
     fix = [
-        private_copy_command("YOUR/secrets.yaml", secrets["file"]),
-        "# without that file, make it from the configuration of a control plane:",
-        shell_line(["talosctl", "gen", "secrets", "--from-controlplane-config", next(iter(planes), "controlplane.yaml")]),
+        Fix(to_copy=private_copy_command("YOUR/secrets.yaml", secrets["file"])),
+        FileEdit(to_copy="# without that file, make it from the configuration of a control plane:"),
+        Fix(to_copy=shell_line(["talosctl", "gen", "secrets", "--from-controlplane-config", next(iter(planes), "controlplane.yaml")])),
     ]
     if not secrets["exists"]:
         if own or context.has_target:
@@ -217,7 +215,7 @@ def talos_gets_the_time(context: Context) -> CheckResult:
     if sets_time(documents_of(node, plan)) or (old.is_synchronized and not node.config and {*old.time_servers} - {*time["servers"]}):
         return warn(f"{silent}; its configuration has other settings", cluster="talos")
     waiting = not_yet(f"{silent} (UDP port 123), and Talos would not start Kubernetes", waits_for="the time")
-    return waiting.changed(fix="\n".join(_NAME_A_TIME_SERVER), values={RETRY_AFTER: 5.0, "cluster": "talos"})
+    return waiting.changed(fix=_NAME_A_TIME_SERVER, values={RETRY_AFTER: 5.0, "cluster": "talos"})
 
 
 # ---- the installer image ----
@@ -240,7 +238,7 @@ def installer_fits_the_machine(context: Context) -> CheckResult:
     found = talos_of(context).platform(address)
     values = {"value": found, "threshold": wanted[1], "cluster": "talos"}
     if found and found != wanted[1]:
-        fix = f"machines: {{installer: {installer.replace(f'{wanted[1]}-installer', f'{found}-installer')}}} # in phases/migration.yaml"
+        fix = Fix(to_copy=f"machines: {{installer: {installer.replace(f'{wanted[1]}-installer', f'{found}-installer')}}} # in phases/migration.yaml")
         return block(f"{name} was started from an image for the platform {found}, and the installer of the plan is for {wanted[1]}", fix, **values)
     return ok(f"both are for the platform {wanted[1]}", **values)
 

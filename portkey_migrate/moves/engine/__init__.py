@@ -1,1 +1,1 @@
-"""Runs transitions: `transitions.py` chooses them, and `transition_runner.py` records and sends their changes."""
+"""Runs transitions: `transitions.py` chooses them, `transition_runner.py` runs their rows, and `sender.py` records and sends each change."""

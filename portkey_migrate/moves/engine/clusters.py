@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.core.cluster.context import context_without_journal
-from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, SendRefused, Usage, WrongCluster
+from portkey_migrate.core.errors import Blocked, MigrateError, SendRefused, Usage, WrongCluster
 from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.ports import Clock, Ports, System
 from portkey_migrate.journal.rows import Pin
@@ -15,7 +15,7 @@ from portkey_migrate.moves import kinds, registry
 from portkey_migrate.moves.triggers.without_steps import Reset
 
 if TYPE_CHECKING:
-    from portkey_migrate.moves.engine.hooks import EventHandler
+    from portkey_migrate.core.events import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 
 SIDES = {"source": "Old cluster", "target": "New cluster"}
@@ -33,17 +33,18 @@ class Clusters:
     connect: Callable[[], Connected]
     say: EventHandler
     pins_clusters: bool = True  # False: a read-only command, which accepts clusters that are not pinned yet
-    command: str = "advance"  # the current command, for a hint that repeats it
+    command: Callable[[], str] = lambda: "advance"  # the current command, for a hint that repeats it
     pinned_now: bool = False
-    on_use: Callable[[Connected], None] = lambda _: None  # raises `Locked` if the clusters belong to another operator
+    on_use: Sequence[Callable[[Connected], None]] = ()  # they raise `Locked` if the clusters belong to another operator
 
     def __call__(self) -> Connected:
         systems, identity = self.connect()
         pins = self.compare(identity)
         if self.pins_clusters and not all(side in pins for side in identity):
             why = "The new cluster was not confirmed yet" if pins else "First run"
-            self.say({"event": "note", "text": self._pin(systems, identity, why, f"migrate {self.command}")})
-        self.on_use((systems, identity))
+            self.say({"event": "note", "text": self._pin(systems, identity, why, f"migrate {self.command()}")})
+        for listener in self.on_use:
+            listener((systems, identity))
         return systems, identity
 
     def compare(self, identity: Identity) -> Mapping[str, Pin]:
@@ -83,8 +84,8 @@ class Clusters:
 
     def mention_pinning(self, error: MigrateError) -> None:
         """Corrects an error that says that nothing was changed although the clusters were pinned."""
-        if self.pinned_now:
-            error.safe = error.safe.replace(SAFE_UNCHANGED, "The clusters were pinned; nothing else was changed.")
+        if self.pinned_now and error.has_default_state:
+            error.safe = "The clusters were pinned; nothing else was changed."
 
     # ---- inside ----
 

@@ -10,11 +10,12 @@ from typing import Any
 from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import CheckRecord, Subject
-from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, check_until
 
@@ -26,18 +27,19 @@ def failure_of(subject: str, records: Sequence[CheckRecord]) -> Blocked | None:
     failed = [record for record in records if not record.result.passes]
     if not failed:
         return None
-    first, names = failed[0], [record.check for record in failed]
+    first = failed[0]
     what, hint = f"{first.check}: {first.result.message}", f"migrate preflight {subject}"
-    lines = [first.result.fix]
+    lines = [*first.result.fixes]
     for record in failed[1:]:
-        lines += [*fix_comment(f"also failed: {record.check}: {record.result.message}"), record.result.fix]
-    result = first.result.changed(fix="\n".join(filter(None, lines)))
-    return Blocked(what, why=result.fix, hint=hint, check=first.check, result=result, checks=names)
+        lines += [*fix_comment(f"also failed: {record.check}: {record.result.message}"), *record.result.fixes]
+    result = first.result.changed(fix=lines)
+    return Blocked(what, why=result.fix, hint=hint, check=first.check, result=result)
 
 
-def fix_comment(text: str) -> list[str]:
+def fix_comment(text: str) -> list[Fix]:
     """A comment above lines to copy. The screen does not wrap such lines, so it is wrapped here."""
-    return textwrap.wrap(text, 64, initial_indent="# ", subsequent_indent="# ", break_long_words=False, break_on_hyphens=False)
+    lines = textwrap.wrap(text, 64, initial_indent="# ", subsequent_indent="# ", break_long_words=False, break_on_hyphens=False)
+    return [Fix(to_copy=line) for line in lines]
 
 
 def run_checks(context: Context, subject: str, definitions: Sequence[checks.CheckDefinition], say: EventHandler) -> list[CheckRecord]:

@@ -2,34 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
+from portkey_migrate.core import events
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnknown, Refused, Unreachable, Usage  # fmt: skip
+from portkey_migrate.core.events import Event, EventHandler
 from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
+from portkey_migrate.journal.stored_texts import Purpose, parts_of_question
 from portkey_migrate.moves import kinds
-from portkey_migrate.moves.engine.hooks import EventHandler, Hooks, OutageEvents
+from portkey_migrate.moves.engine.outage_record import OutageEvents
 from portkey_migrate.moves.engine.questions import fill_in
+from portkey_migrate.moves.engine.run import Hooks, Run, StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
 from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.rollback import runbook, undos
 from portkey_migrate.moves.rollback.rows import is_switchover, rollback_rows
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds
-from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
+from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.systems.local import log
 from portkey_migrate.traffic.stand_ins.steps import is_stand_in
-
-_CONTINUE = " Continue?"
 
 
 @dataclass(kw_only=True)
@@ -70,8 +72,8 @@ class MoveHooks(Hooks):
     def question(self, text: str) -> str:
         journal = self.subjects.journal
         question = fill_in(text, journal.transitions(self.subject.id), self.method, [row.result for row in journal.rows(self.transition.id)])
-        facts = question.removesuffix(_CONTINUE)
-        return " ".join([facts, *self._statements_of_checks(), *self._result_of_trial()]) + question.removeprefix(facts)
+        facts, asking = parts_of_question(question)
+        return " ".join([facts, *self._statements_of_checks(), *self._result_of_trial()]) + asking
 
     def _result_of_trial(self) -> list[str]:
         trial = self.subjects.journal.latest_trials().get(self.subject.id) if self.subject.serves != "target" else None
@@ -110,6 +112,7 @@ class Execution:
     subjects: Subjects
     say: EventHandler
     stopping: Callable[[], bool]  # whether the operator has pressed Ctrl-C
+    write_ahead: StoresCopies | None = None
     _over_limit: dict[str, bool] = field(default_factory=dict)  # see MoveHooks.over_limit_at_start
     _moving: set[str] = field(default_factory=set)  # subjects that this command is moving
 
@@ -151,11 +154,18 @@ class Execution:
         return self.subjects.journal.begin(subject.id, leaves=subject.state, plan_hash=self.subjects.plan.hash, **values)
 
     def say_begin(self, transition: Transition, *, switchover: bool = False, why: str = "") -> None:
-        states = {"leaves": transition.leaves, "reaches": transition.reaches}
-        event = {"event": "begin", "subject": transition.subject, **states, "direction": transition.direction}
-        self.say_about(transition, {**event, "switchover": switchover, "automatic": transition.by_itself, **({"why": why} if why else {})})
+        event: events.Begin = {
+            "event": "begin",
+            "subject": transition.subject,
+            "leaves": transition.leaves,
+            "reaches": transition.reaches,
+            "direction": transition.direction,
+            "switchover": switchover,
+            "automatic": transition.by_itself,
+        }
+        self.say_about(transition, {**event, "why": why} if why else event)
 
-    def say_about(self, transition: Transition, event: Mapping[str, Any]) -> None:
+    def say_about(self, transition: Transition, event: Event) -> None:
         """Reports an event before or after the rows of a transition. Its line in the log names the transition."""
         with log.bound(transition=transition.id):
             self.say(event)
@@ -164,7 +174,7 @@ class Execution:
         """Returns when every row is done. `check_window` gets the first state of the downtime, before the operator confirms it."""
         context.key, context.rolling_back = transition.key, transition.direction == "back"
         method, journal = self.subjects.method(subject), self.subjects.journal
-        has_outage = bool(method.outage_states) and transition.why != COMPLETES and not outages.is_commit(transition)
+        has_outage = bool(method.outage_states) and transition.purpose is not Purpose.COMPLETES and not outages.is_commit(transition)
 
         def refuse_downtime() -> None:
             self.refuse_while_others_unfinished(subject)
@@ -184,17 +194,16 @@ class Execution:
         say = self.say
         if method.outage_states:
             say = OutageEvents(say, self.subjects.ports.clock, journal.transitions(subject.id), self.subjects.entry(subject).outage)
-        has_ended = self._leaves_out_target(transition, subject, context)
+        has_ended, subjects = self._leaves_out_target(transition, subject, context), self.subjects
+        run = Run(transition, context, journal, subjects.ports.operator, say, hooks, subjects.shared_steps, subjects.before_change, self.write_ahead)
         with log.bound(transition=transition.id):
-            operator, shared_steps = self.subjects.ports.operator, self.subjects.shared_steps
-            before_change, write_ahead = self.subjects.before_change, self.subjects.write_ahead
-            TransitionRunner(transition, context, journal, operator, say, hooks, has_ended, shared_steps, before_change, write_ahead).run()
+            TransitionRunner(run, target_has_ended=has_ended).run_rows()
 
     def _leaves_out_target(self, transition: Transition, subject: Subject, context: Context) -> bool:
         """Whether a rollback only cleans up after a cluster that has ended. One that returns an app to K3s never leaves out a row by itself."""
         if transition.direction != "back" or kinds.by_name(subject.kind).changes_machines:
             return False
-        if transition.why == COMPLETES:
+        if transition.purpose is Purpose.COMPLETES:
             return not context.has_target or target_has_ended(context)
         return transition.reaches == self.subjects.full_lifecycle(subject).first and target_has_ended(context)
 
@@ -216,3 +225,23 @@ class Execution:
         written = [undos.row_for_runbook(self.subjects.journal, row) for row in rows]
         page = runbook.text(subject.id, to_state, command, written, changes, self.subjects.connect()[0], self.subjects.journal.world)
         self.subjects.journal.write_runbook(subject.id, page)
+
+
+def resumed_event(transition: Transition, rows: Sequence[Row]) -> events.Resumed:
+    """The event for a resumed move: who began it, how far it was, and the step that was interrupted."""
+    current = next((row for row in rows if row.done_at is None), None)
+    was_attempted = current is not None and current.attempt > 0
+    return {
+        "event": "resumed",
+        "subject": transition.subject,
+        "who": transition.who,
+        "leaves": transition.leaves,
+        "reaches": transition.reaches,
+        "begun": transition.begun,
+        "step": current.n if current is not None else len(rows),
+        "of": len(rows),
+        "name": current.name if current is not None else "",
+        "sent": current.sent_at if current is not None and was_attempted else None,
+        "reply": current.reply if current is not None else "",
+        "attempt": current.attempt if current is not None else 0,
+    }

@@ -9,12 +9,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, Interrupted, MigrateError, NeedsOperator, Refused
+from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, NeedsOperator, Refused
 from portkey_migrate.core.model import Need, Phase, PhaseItem, Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject
+from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.entry_checks import fix_comment
@@ -25,7 +26,7 @@ from portkey_migrate.moves.rollback.question import lost_writes_warning, questio
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF
-from portkey_migrate.moves.rollback.without_talos import COMPLETES, target_has_ended
+from portkey_migrate.moves.rollback.without_talos import target_has_ended
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PENDING, PHASE, SOAKING
 from portkey_migrate.moves.triggers.phase import AdvancePhase, RollBackPhase
 
@@ -70,7 +71,10 @@ class Phases:
                 continue
             _refuse_another(only, id_)
             return self._enter(phase, CLOSED) if state == SOAKING else self._phase(phase)
-        return Outcome("", "", lines=tuple(waiting)) if waiting else Outcome("", "", lines=("all phases are closed: nothing to do",), next=_THE_END)
+        if waiting:
+            soaks = any(self._state(phase.id) == SOAKING for phase in self.plan.phases)
+            return Outcome("", "", lines=tuple(waiting), ahead="soak" if soaks else "")
+        return Outcome("", "", lines=("all phases are closed: nothing to do",), next=_THE_END)
 
     def rollback(self, id_: str) -> Outcome:
         """Rolls back everything that the phase has moved, the latest first."""
@@ -118,7 +122,7 @@ class Phases:
     def _is_cleaning_up(self, app: Subject) -> bool:
         """Whether the app is back on K3s, and its unfinished rollback needs Talos."""
         open_ = self.journal.open_transition(app.id)
-        return open_ is not None and (open_.why == COMPLETES or open_.reaches == self.subjects.full_lifecycle(app).first)
+        return open_ is not None and (open_.purpose is Purpose.COMPLETES or open_.reaches == self.subjects.full_lifecycle(app).first)
 
     # ---- unfinished moves ----
 
@@ -176,7 +180,7 @@ class Phases:
         if not left:
             return None
         after = ", after the soak" if all(self.subjects.soaks(subject) for subject in left) else ""
-        return Outcome(id_, self._state(id_), 0, tuple(lines), next=f"Next{after}: migrate advance")
+        return Outcome(id_, self._state(id_), 0, tuple(lines), next=f"Next{after}: migrate advance", ahead="soak" if after else "")
 
     def _close(self, phase: Phase, lines: Sequence[str]) -> Outcome:
         """Runs the `done-when` checks of a phase whose items are done, and closes it or begins its soak."""
@@ -188,7 +192,7 @@ class Phases:
         if (until := soak.soak_until) is not None:
             waits = all(Need(id_, SOAKING) not in later.needs for later in self.plan.phases)
             next_ = f"{'After the soak' if waits else 'Next, also during the soak'}: migrate advance"
-            return Outcome(id_, SOAKING, 0, (*lines, f"{id_} soaks until {until:%Y-%m-%d %H:%M} UTC"), next=next_)
+            return Outcome(id_, SOAKING, 0, (*lines, f"{id_} soaks until {until:%Y-%m-%d %H:%M} UTC"), next=next_, ahead="soak" if waits else "")
         closed = self._enter(phase, CLOSED)
         return Outcome(id_, CLOSED, 0, (*lines, *closed.lines), next=closed.next)
 
@@ -312,7 +316,7 @@ def _refuse_another(only: str | None, next_: str) -> None:
 def _with_other_results(error: MigrateError, lines: Sequence[str], outcomes: Sequence[Outcome] = ()) -> MigrateError:
     """Adds what the same command did with other subjects: the error must not say that nothing was changed."""
     error.others = {outcome.subject: outcome.error for outcome in outcomes if outcome.error is not None and outcome.error is not error}
-    if lines and error.safe == SAFE_UNCHANGED:
+    if lines and error.has_default_state:
         error.safe = f"{'; '.join(lines)}."
     return error
 
@@ -320,17 +324,14 @@ def _with_other_results(error: MigrateError, lines: Sequence[str], outcomes: Seq
 def _joint_refusal(id_: str, outcomes: Sequence[Outcome]) -> Blocked | None:
     """One refusal for several failed checks, with all fixes, so that one commit is enough. None: fewer than two failed."""
     refused = [(outcome.subject, outcome.error) for outcome in outcomes if outcome.error is not None]
-    if len(refused) < 2 or not all(isinstance(error, Blocked) and error.data.get("result") for _, error in refused):  # noqa: PLR2004 (two are several)
+    results = {subject: error.result for subject, error in refused if isinstance(error, Blocked) and error.result is not None}
+    if len(refused) < 2 or len(results) < len(refused):  # noqa: PLR2004 (two are several)
         return None
-    names = [str(error.data["check"]) for _, error in refused]
-    lines = [
-        line
-        for subject, error in refused
-        for line in (*fix_comment(f"{subject}: {error.data['result'].message}"), *error.data["result"].fix.split("\n"))
-    ]
+    names = [error.check for _, error in refused]
+    lines = [line for subject, result in results.items() for line in (*fix_comment(f"{subject}: {result.message}"), *result.fixes)]
     result = block(f"{len(refused)} of {len(outcomes)} checks failed", lines)
     what = f"{id_}: {len(refused)} of {len(outcomes)} checks failed: {', '.join(names)}"
-    return Blocked(what, hint="migrate advance", check=names[0], checks=names, result=result)
+    return Blocked(what, hint="migrate advance", check=names[0], result=result)
 
 
 def items_to_go(items: Sequence[PhaseItem], reached: Callable[[str, str], bool]) -> list[PhaseItem]:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import Refused, Usage
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.items import Confirm, Item, Question
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult
 from portkey_migrate.core.model.tasks import OwnCommand
@@ -17,9 +18,9 @@ from portkey_migrate.journal import outages, trust
 from portkey_migrate.journal.rows import Subject, Transition
 
 if TYPE_CHECKING:
+    from portkey_migrate.core.events import EventHandler
     from portkey_migrate.core.ports import OperatorPrompt
     from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.moves.engine.subjects import Subjects
 
 # ---- commands ----
@@ -119,9 +120,9 @@ def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahe
     for item in ahead:
         match item:
             case Question() if not operator.can_answer(severe=True):
-                need, hint = "an answer that `-y` cannot give", f"{command} (on a terminal)"
+                need, hint = "an answer that `-y` cannot give", Hint(command, "on a terminal")
             case Confirm() if not operator.can_answer(severe=item.typed, name=plan):
-                need, hint = "a confirmation", f"{command} --confirm {plan}" if item.typed else f"{command} -y"
+                need, hint = "a confirmation", Hint(f"{command} --confirm {plan}" if item.typed else f"{command} -y")
             case _:
                 continue
         question = item.question

@@ -34,7 +34,6 @@ from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 if TYPE_CHECKING:
     from portkey_migrate.core.ports import Ports, System
     from portkey_migrate.journal.writer import Journal
-    from portkey_migrate.moves.engine.hooks import StoresCopies
 
 
 @dataclass
@@ -51,7 +50,6 @@ class Subjects:
     new_context: Callable[..., Context] = Context  # a command that changes nothing can use `core/cluster/shared_context.py`
     stranded_apps: Callable[[Subjects], Mapping[str, str]] = field(kw_only=True)  # of `blockers.py`, which asks this class
     before_change: Callable[[str], None] = lambda _: None  # gets the name of the system; raises `Locked` if the Lease is lost
-    write_ahead: StoresCopies | None = None  # None: this command stores no copies of the journal
     _observations: dict[str, dict[str, Any]] = field(default_factory=dict)  # by subject: what this command has seen of its nodes
 
     def __post_init__(self) -> None:

@@ -1,32 +1,43 @@
-"""Moves one subject: forward to a gate, or back. A repeated command continues where an interrupted one stopped.
+"""Moves one subject forward to a gate, or back. `Session` calls it for the subject of a command, and `phases.py` for each subject of a phase.
 
-This module chooses the triggers (`triggers/`).
-It alone decides whether a failed transition is rolled back automatically, is parked for the operator, or is refused.
+It chooses the triggers (`triggers/`), so that a repeated command continues where an interrupted one has stopped. It alone decides whether a failed
+transition is refused, is rolled back automatically, or is parked for the operator. `failed_moves.py` has the errors for these three ends.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NoReturn
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import SAFE_UNCHANGED, Blocked, MigrateError, NeedsOperator, Refused, RolledBack, Unreachable, Usage  # fmt: skip
-from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, method_text
+from portkey_migrate.core.errors import (  # fmt: skip
+    Blocked,
+    MigrateError,
+    NeedsOperator,
+    NotVerified,
+    Refused,
+    Unreachable,
+    Usage,
+)
+from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.model.tasks import ADOPTED, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
-from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
+from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
-from portkey_migrate.moves.engine.execution import Execution
-from portkey_migrate.moves.engine.hooks import EventHandler, resumed_event
+from portkey_migrate.moves.engine import failed_moves
+from portkey_migrate.moves.engine.execution import Execution, resumed_event
+from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
+from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.copies_back import copy_back, lacks_room_to_keep, replication_back
-from portkey_migrate.moves.rollback.rows import place_of_data, states_to_roll_back_to, staying_steps
+from portkey_migrate.moves.rollback.rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
-from portkey_migrate.moves.rollback.waivers import OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
-from portkey_migrate.moves.rollback.without_talos import COMPLETES, needs_talos, rows_to_complete, target_has_ended
+from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns
+from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
 from portkey_migrate.moves.triggers.without_steps import Resolve
@@ -46,6 +57,7 @@ class Outcome:
     error: MigrateError | None = None
     next: str = ""  # what comes next, and its command
     details: Mapping[str, Any] = field(default_factory=dict)  # further keys for `-o json`
+    ahead: Literal["", "soak", "plan"] = ""  # `next` has to wait for a soak, or it leaves this subject for the rest of the plan
 
 
 @dataclass
@@ -56,10 +68,11 @@ class Transitions:
     say: EventHandler
     rehearsal: bool = False  # in the lab, `--to` may name any state
     waiver: Waiver = field(default_factory=Waiver)
-    stopping: bool = False  # the operator has pressed Ctrl-C
+    stopping: Callable[[], bool] = lambda: False  # whether the operator has pressed Ctrl-C
+    write_ahead: StoresCopies | None = None
 
     def __post_init__(self) -> None:
-        self.execution = Execution(self.subjects, self.say, lambda: self.stopping)
+        self.execution = Execution(self.subjects, self.say, self.stopping, self.write_ahead)
 
     # ---- commands ----
 
@@ -135,7 +148,7 @@ class Transitions:
         if to not in life.states:
             raise Usage(f"{to!r} is not a state of {subject.kind}", hint=f"migrate graph {subject.kind}")
         if to in life.one_way:
-            raise Usage(f"`advance` does not lead to {to}", hint=f"migrate finish | migrate forget {subject.id}")
+            raise Usage(f"`advance` does not lead to {to}", hint=("migrate finish", f"migrate forget {subject.id}"))
         if to not in life.gates and not self.rehearsal:
             raise Usage(
                 f"--to must be one of {', '.join(life.gates)}. Only a rehearsal can stop at {to}, which is between two of them",
@@ -165,7 +178,7 @@ class Transitions:
         life = self.subjects.lifecycle(subject)
         targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
         open_, left = self.subjects.journal.open_transition(id_), list[str]()
-        if (to is None or to in targets) and (ended := self._end_earlier_rollback(subject, open_, among_others=among_others)) is not None:
+        if (to is None or to in targets) and (ended := self._run_special_rollback(subject, open_, among_others=among_others)) is not None:
             left, subject, open_ = self._what_stays(ended), self.subjects.find(id_), None
             if to is None or subject.state == to or rows_to_complete(self.subjects.journal, id_):
                 return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}", *left))
@@ -178,7 +191,7 @@ class Transitions:
             raise Refused(
                 f"{id_} was rolled back while Talos was off, and that is not complete there",
                 why=f"It can return to {to_states[-1]} when Talos answers, or when all machines of Talos are rolled back",
-                hint=f"migrate rollback {id_} --to {to_states[-1]} (without {TALOS_IS_OFF})",
+                hint=Hint(f"migrate rollback {id_} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
             )
         for part, to_state in enumerate(to_states, 1):
             back = Rollback(life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:])
@@ -189,39 +202,46 @@ class Transitions:
         further = f"To remove what was prepared: migrate rollback {id_} --to {life.first}" if subject.state == life.prepared else ""
         return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}{f'; {stays}' if stays else ''}", *left), next=further)
 
-    def _end_earlier_rollback(self, subject: Subject, open_: Transition | None, *, among_others: bool) -> Transition | None:
-        """Runs the rows that were postponed, a rollback with a waiver, or the open rollback. Returns that rollback. None: there is none."""
+    def _run_special_rollback(self, subject: Subject, open_: Transition | None, *, among_others: bool) -> Transition | None:
+        """Runs and returns any kind of rollback but a plain new one. None: nothing has run."""
         life = self.subjects.lifecycle(subject)
         unfinished = open_ if open_ is not None and open_.direction == "back" else None
+        purpose = unfinished.purpose if unfinished is not None else None
         goals = [unfinished.reaches] if unfinished is not None else states_to_roll_back_to(life, subject, open_, None)
         postponed = rows_to_complete(self.subjects.journal, subject.id)
-        waives = bool(self.waiver.option) and [*goals] == [life.rollback_state] and not (open_ is not None and open_.why == COMPLETES)
-        needs = self.execution.rollback_needs(subject) if waives or postponed else None
-        back: Complete | Waive
+        may_waive = bool(self.waiver.option) and [*goals] == [life.rollback_state] and purpose is not Purpose.COMPLETES
+        needs = self.execution.rollback_needs(subject) if may_waive or postponed else None  # it connects to the clusters
+        facts = RollbackFacts(is_open=unfinished is not None)
         if needs is not None and postponed:
-            if self.waiver.talos_is_off and not target_has_ended(needs.context):
+            facts = facts._replace(has_postponed_rows=True, talos_is_still_off=self.waiver.talos_is_off and not target_has_ended(needs.context))
+        elif needs is not None:
+            changes_a_row = self._waiver_changes_a_row(subject, unfinished, needs, among_others=among_others)
+            # A statement that was made while the API server answered has postponed only the rows that need the machine.
+            can_do_more = self.waiver.talos_is_off and "target" not in needs.context.identity
+            facts = facts._replace(waiver_changes_a_row=changes_a_row, waiver_is_repeated=purpose is self.waiver.reason and not can_do_more)
+        back: Complete | Waive
+        match rollback_kind(facts):
+            case RollbackKind.COMPLETE if needs is not None:
+                back = Complete(life, subject, "", self.execution, self._park_rollback, Purpose.COMPLETES, needs, postponed)
+            case RollbackKind.WAIVE if needs is not None:
+                back = Waive(life, subject, life.rollback_state, self.execution, self._park_rollback, self.waiver.reason, needs, self.waiver)
+            case RollbackKind.RESUME if unfinished is not None:
+                return self._resume_rollback(subject, unfinished)
+            case _:
                 return None
-            back = Complete(life, subject, "", self.execution, self._park_rollback, COMPLETES, needs, postponed)
-        elif needs is not None and self._waiver_applies(subject, open_, needs, among_others=among_others):
-            back = Waive(life, subject, life.rollback_state, self.execution, self._park_rollback, self.waiver.reason, needs, self.waiver)
-        else:
-            return self._resume_rollback(subject, unfinished) if unfinished is not None else None
         back.fire()
         return back.transition
 
-    def _waiver_applies(self, subject: Subject, open_: Transition | None, needs: RollbackNeeds, *, among_others: bool) -> bool:
-        """Whether the waiver changes a row that lies ahead."""
+    def _waiver_changes_a_row(self, subject: Subject, unfinished: Transition | None, needs: RollbackNeeds, *, among_others: bool) -> bool:
+        """Whether the option gives up something that the rollback would still do. `--without-copy`, for example, needs a copy that is not done."""
         to_state = self.subjects.full_lifecycle(subject).rollback_state
         if needs.has_nothing_on_talos(to_state) or (among_others and needs.has_ready_nodes()):
             return False
         refuse_rollback_that_skips(self.subjects, subject, [to_state])
         ahead: Sequence[Row | NewRow] = rows_of_rollback(self.subjects, subject, to_state)[0]
-        if open_ is not None and open_.direction == "back":
-            ahead = [row for row in self.subjects.journal.rows(open_.id) if row.done_at is None]
-        # A statement that was made while the API server answered has postponed only the rows that need the machine.
-        can_widen = self.waiver.talos_is_off and "target" not in needs.context.identity
-        is_repeated = open_ is not None and open_.why == self.waiver.reason and not can_widen
-        return not is_repeated and any(self.waiver.applies_to(row, needs.context) for row in ahead)
+        if unfinished is not None:
+            ahead = [row for row in self.subjects.journal.rows(unfinished.id) if row.done_at is None]
+        return any(self.waiver.applies_to(row, needs.context) for row in ahead)
 
     def remove_trial(self, id_: str) -> None:
         """Removes the trial of an app, if one was kept or interrupted. It would take the app's room on Talos, and can hold its volume on K3s."""
@@ -249,7 +269,7 @@ class Transitions:
             yield
         except MigrateError as error:
             state = self.subjects.find(id_).state
-            if state != before and error.safe == SAFE_UNCHANGED:
+            if state != before and error.has_default_state:
                 error.safe = f"{id_} was moved from {before} to {state}."
             raise
 
@@ -284,7 +304,7 @@ class Transitions:
             self.subjects.journal.end_transition(transition.id, state=transition.leaves, outcome="blocked", why=error.what)
             if isinstance(error, (Unreachable, Usage)):
                 raise error
-            raise _blocked(subject, error) from error
+            raise failed_moves.refused(subject, error) from error
         if self.subjects.needs_operator_after_failure(subject):
             raise self._park(transition, subject, error) from error
         self._roll_back_failed(subject, error, transition)
@@ -308,13 +328,9 @@ class Transitions:
         back = abort.transition
         left = "".join(f" {leftover}." for leftover in leftovers(self.subjects.journal.rows(back.id)))
         safe = f"{subject.id} is {self.subjects.find(subject.id).state}{undone}{left}"
-        if (isinstance(error, (Refused, Usage)) or error.data.get("check") or error.data.get("declined")) and not down:
-            raise _blocked(subject, error, safe) from error
-        what = f"{subject.id} was rolled back to {to_state}: {error.what}"
-        raise RolledBack(
-            what, why=error.what, safe=safe, hint=f"migrate history {subject.id} | migrate advance {subject.id}", failed=error,
-            row=error.data.get("name", ""), failed_transition=self._failure_data(subject.id, back.id),
-        ) from error  # fmt: skip
+        if (isinstance(error, (Refused, Usage)) or error.check or (isinstance(error, NotVerified) and error.declined)) and not down:
+            raise failed_moves.refused(subject, error, safe) from error
+        raise failed_moves.rolled_back(self.subjects, back, safe, error) from error
 
     # ---- rollback ----
 
@@ -347,14 +363,9 @@ class Transitions:
         return back
 
     def _park_rollback(self, back: Transition, subject: Subject, context: Context, error: MigrateError) -> NoReturn:
-        parked, prepared = self._park(back, subject, error, "the rollback is not complete"), self.subjects.full_lifecycle(subject).prepared
-        if isinstance(row := error.data.get("row"), Row) and prepared and back.reaches == prepared and back.why != COMPLETES:
-            step = copy_back(row)
-            can_go_without = (step and not step.overwrites) or replication_back(row)
-            applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: can_go_without, TALOS_IS_OFF: needs_talos(row, context)}
-            options = [option for option, is_offered in applies.items() if is_offered]
-            command = f"migrate rollback {subject.id}"
-            parked.hint = " | ".join(f"{command} {option}" for option in ("(tries again)", *options)) if options else parked.hint
+        parked = self._park(back, subject, error, "the rollback is not complete")
+        if back.reaches == self.subjects.full_lifecycle(subject).prepared and back.purpose is not Purpose.COMPLETES:
+            parked.hint = failed_moves.waivers_to_offer(self.subjects, back, context, error) or parked.hint
         raise parked from error
 
     # ---- ends ----
@@ -362,50 +373,22 @@ class Transitions:
     def _park(self, transition: Transition | None, subject: Subject, error: MigrateError, more: str = "") -> NeedsOperator:
         if transition is not None:
             self.subjects.journal.park(transition.id, error.what)
-        safe = "Completed steps are recorded."
-        if transition is not None and outages.is_commit(transition):
-            safe = "Its users stay on Talos. Other apps can go on moving."
-        elif self.subjects.method(subject).guarantee.data not in ("none", "unknown"):
-            safe = place_of_data([row for _, row in self.subjects.started_rows(subject, self.subjects.full_lifecycle(subject).rollback_state)])
-        step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
-        why = "; ".join(part for part in (more, error.why) if part)
-        return NeedsOperator(
-            f"{subject.id} has stopped in {step}: {error.what}", why=why, safe=safe,
-            hint=f"migrate advance {subject.id} (tries again) | migrate rollback {subject.id}", failed=error,
-            failed_transition=self._failure_data(subject.id, transition.id if transition is not None else 0),
-        )  # fmt: skip
-
-    def _failure_data(self, id_: str, transition_id: int) -> dict[str, Any]:
-        """What a failure message needs to say where the data is and whether users are down."""
-        journal = self.subjects.journal
-        transitions = journal.transitions(id_)
-        failed = next((transition for transition in transitions if transition.id == transition_id), None)
-        rows = journal.rows(transition_id) if failed is not None else []
-        now = self.subjects.ports.clock.now()
-        return {"subject": journal.subject(id_), "transitions": transitions, "transition": failed, "rows": rows, "now": now}
+        return failed_moves.parked(self.subjects, transition, subject, error, more)
 
     def _rolled_back(self, id_: str, back: Transition) -> Outcome:
-        state = self.subjects.find(id_).state
-        error = RolledBack(
-            f"{id_} was rolled back to {state}: {back.why}", why=back.why, safe="All changes of the move were undone.",
-            hint=f"migrate advance {id_}", failed_transition=self._failure_data(id_, back.id),
-        )  # fmt: skip
-        return Outcome(id_, state, error.exit, (), error)
+        error = failed_moves.rolled_back(self.subjects, back, "All changes of the move were undone.")
+        return Outcome(id_, self.subjects.find(id_).state, error.exit, (), error)
 
     def _at_gate(self, subject: Subject, more: str = "") -> Outcome:
         lines = [f"{subject.id} is {subject.state}"]
         if subject.soak_until is not None:
             lines.append(f"soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC")
         lines += [more] if more else []
-        return Outcome(subject.id, subject.state, lines=(", ".join(lines),), next=self._next(subject))
-
-    def _next(self, subject: Subject) -> str:
-        """What `advance` does next, and the command."""
+        outcome, soaks = Outcome(subject.id, subject.state, lines=(", ".join(lines),)), self.subjects.soaks(subject)
         if self.subjects.lifecycle(subject).next_gate(subject.state) is None:
-            return "Next in the plan: migrate advance"
-        after = "After the soak" if self.subjects.soaks(subject) else "Next"
-        does = self.subjects.method(subject).next.get(subject.state, "")
-        return f"{after}{f', {does}' if does else ''}: migrate advance {subject.id}"
+            return replace(outcome, next="Next in the plan: migrate advance", ahead="plan")
+        when = ", ".join(filter(None, ("After the soak" if soaks else "Next", self.subjects.method(subject).next.get(subject.state))))
+        return replace(outcome, next=f"{when}: migrate advance {subject.id}", ahead="soak" if soaks else "")
 
     def renew_runbooks(self) -> None:
         """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""
@@ -413,17 +396,3 @@ class Transitions:
             for subject in self.subjects.journal.subjects_with_unsigned_runbook():
                 if self.subjects.inventory(subject) is not None:
                     self.execution.write_runbook(subject, self.subjects.method(subject))
-
-
-def _blocked(subject: Subject, error: MigrateError, safe: str = "Nothing was changed.") -> Refused:
-    if isinstance(error, Refused) and not isinstance(error, Blocked):
-        error.safe = safe
-        return error
-    if error.data.get("declined"):
-        return Refused(f"{subject.id}: {error.data['result'].message}", safe=safe, hint=f"migrate advance {subject.id}")
-    check, result = error.data.get("check") or error.data.get("name", ""), error.data.get("result")
-    why = getattr(result, "fix", "") or error.why or error.hint
-    hint = f"migrate preflight {subject.id}"
-    if subject.method == GIT_TAKES_OVER:  # its checks need its steps, so `preflight` runs none of them
-        hint = f"{'migrate git | ' if 'migrate git' in why else ''}migrate advance {subject.id} (after that fix)"
-    return Blocked(error.what, why=why, safe=safe, hint=hint, check=check, result=result)

@@ -48,8 +48,8 @@ class Unfinished:
             why = f"it has stopped: {self.transition.error}"
         return UnfinishedMove(
             f"{id_} has to wait: {self.description}", why=why, safe=f"{id_} was not changed.",
-            hint=f"migrate advance {self.subject.id} | migrate rollback {self.subject.id}",
-            subject=self.subject.id, since=self.down_since, parked=parked,
+            hint=(f"migrate advance {self.subject.id}", f"migrate rollback {self.subject.id}"),
+            names_as_down=self.subject.id if self.down_since else "",
         )  # fmt: skip
 
 

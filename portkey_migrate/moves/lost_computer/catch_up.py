@@ -24,14 +24,16 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name, transition_number
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL
 from portkey_migrate.core.errors import NotRestored, NotServed, Unreachable
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Ref, Side
-from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER, LOST_COMPUTER
+from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult, skip, warn
 from portkey_migrate.core.steps import Retry, Step
 from portkey_migrate.data.copy.copies import LAST, Pass
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.forecasts import Expected
 from portkey_migrate.journal.rows import NewRow, Row, Transition, text
+from portkey_migrate.journal.stored_texts import DONE_ON_LOST_COMPUTER
 from portkey_migrate.journal.to_undo import transitions_to_undo
 from portkey_migrate.moves import kinds, stored_items
 from portkey_migrate.moves.engine.execution import Execution
@@ -255,7 +257,7 @@ class CatchUp:
         if source is None and target is None and self.may_have_talos and not was_opened:
             what = f"{self.id_} may have started on Talos after the copy of the journal, and Talos does not answer"
             why = "Its move would restore older files. If the task that creates Talos is unfinished, advance that first"
-            raise NotRestored(what, why=why, hint="migrate state restore (when Talos or K3s answers)")
+            raise NotRestored(what, why=why, hint=Hint("migrate state restore", "when Talos or K3s answers"))
         if side is None and not self._can_stay(sides, was_opened=was_opened, closed_anew=closed_anew):
             side, was_opened = self.stated or self._refuse_unknown_side(sides), True
             rolls_back = side == "source" or target is None or not target.is_open
@@ -292,7 +294,7 @@ class CatchUp:
         return states[max(len(states) - 2, 0)]
 
     def _refuse_unknown_side(self, sides: Sides) -> NoReturn:
-        hint = " | ".join(f"migrate state restore --newest-data {self._subject.name}={side}" for side in ("k3s", "talos"))
+        hint = [f"migrate state restore --newest-data {self._subject.name}={side}" for side in ("k3s", "talos")]
         what = f"the clusters do not tell which side has the newest data of {self.id_}"
         raise NotRestored(what, why=sides.described(), hint=hint, can_be_stated=True)
 
@@ -300,7 +302,7 @@ class CatchUp:
         raise NotRestored(
             f"{self.id_} was moved after the copy of the journal, which lacks the original values of that move",
             why=f"{found}. Complete or undo the move by hand",
-            hint=f"migrate adopt {self.id_} (if it runs on Talos) | migrate state restore (after you have undone it)",
+            hint=(Hint(f"migrate adopt {self.id_}", "if it runs on Talos"), Hint("migrate state restore", "after you have undone it")),
         )
 
     def _refuse_unknown_preparation(self) -> None:
@@ -324,7 +326,7 @@ class CatchUp:
             raise NotRestored(
                 f"{self.id_} was changed after the copy of the journal, which lacks the original values of that conversion",
                 why="It is a node of Talos" if is_on.get("target") else "It is not a node of K3s",
-                hint="migrate state restore FILE (a newer backup) | migrate state restore (after you have undone it by hand)",
+                hint=(Hint("migrate state restore FILE", "a newer backup"), Hint("migrate state restore", "after you have undone it by hand")),
             )
 
     def _was_on_talos_at_first(self) -> bool:
@@ -341,7 +343,7 @@ class CatchUp:
             try:
                 self.lists[side, kind] = [found["metadata"] for found in self._subjects.connect()[0][side].list(kind)[0]]
             except Unreachable as error:
-                if not error.data.get("status"):
+                if not error.status:
                     raise
                 self.lists[side, kind] = None
         return self.lists[side, kind]

@@ -15,6 +15,7 @@ from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import has_annotations, key_prefix
 from portkey_migrate.core.errors import MigrateError, Refused, Unreachable
+from portkey_migrate.core.events import Event
 from portkey_migrate.core.model import Change, Observation, Ref, matches, unflatten
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import outages
@@ -158,7 +159,7 @@ class WriteAhead:
         self._stored[transition.id] = steps if self.copies.store(transition.subject) else {}
         self._created.pop(transition.id, None)
 
-    def on_event(self, event: Mapping[str, Any]) -> None:
+    def on_event(self, event: Event) -> None:
         """Stores a copy at each gate. That of a rollback waits for the end of the command, because other apps may be down."""
         if event["event"] != "state":
             return

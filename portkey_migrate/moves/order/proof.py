@@ -43,7 +43,7 @@ def follow(needs: Needs, reached: Callable[[str, str], bool]) -> CheckResult:
     if (if_full := _Walk(needs, reached).result()).passes:
         return if_full
     measured = _Walk(replace(needs, counts_claims=False), reached).result()
-    return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.fix) if measured.passes else measured
+    return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.fixes) if measured.passes else measured
 
 
 @dataclass

@@ -52,7 +52,8 @@ class Cluster:
         for pod in sorted(pods, key=_difficulty):
             if why := self.place(group, pod):
                 what = f"{self.name} ({listed([*self.free]) or 'no machine'}) has no room for {_described(group, pod)}: {why}"
-                more = "raise `maxPods`, set `called: false` for apps that none calls, " if "pods (" in why else ""
+                lacks_pods = any("pods" in lacking(free, pod.requests) for name, free in self.free.items() if name in pod.machines)
+                more = "raise `maxPods`, set `called: false` for apps that none calls, " if lacks_pods else ""
                 raise ObstacleError(what, f"{more}change the order, add a machine", "lower the requests or replicas of apps", _AT_ONCE)
 
     def place(self, group: Group, pod: Pod) -> str:

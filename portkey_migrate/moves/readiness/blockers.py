@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.results import block
 from portkey_migrate.journal.rows import CheckRecord, Subject
@@ -30,8 +31,8 @@ def stranded_apps(subjects: Subjects) -> dict[str, str]:
 
 def refusal(subjects: Subjects, subject: Subject, error: Blocked) -> CheckRecord:
     """A refusal to read or to plan a subject, as a failed check."""
-    result = error.data.get("result") or block(error.what, error.why or error.hint)
-    return CheckRecord(subject.id, error.data.get("check") or "app-is-as-planned", result, subjects.ports.clock.now())
+    result = error.result or block(error.what, error.why or [Fix(to_copy=str(hint)) for hint in error.hints])
+    return CheckRecord(subject.id, error.check or "app-is-as-planned", result, subjects.ports.clock.now())
 
 
 def _apps(subjects: Subjects) -> list[Subject]:

@@ -11,6 +11,7 @@ from portkey_migrate.apps.images import digest
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import containers_of
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.text import count, shell_word
@@ -32,8 +33,8 @@ def _named(item: Mapping[str, Any]) -> str:
     return str(item["metadata"]["name"])
 
 
-def _lines(*parts: Iterable[str]) -> list[str]:
-    return [line for part in parts for line in part]
+def _lines(*parts: Iterable[str]) -> list[Fix]:
+    return [line for part in parts for line in file_lines(*part)]
 
 
 # ---- ApplicationSets ----
@@ -74,10 +75,7 @@ def source_is_frozen(context: Context) -> CheckResult:
     if unfrozen:
         now = min(revision or "HEAD" for _, revision in unfrozen)
         sets = sorted({what for what, _ in unfrozen if what.startswith("ApplicationSet")}) or sorted({what for what, _ in unfrozen})
-        fix = _lines(
-            [f"git tag k3s-frozen -- {shell_word(now)} && git push origin k3s-frozen"],
-            *(_frozen(what) for what in sets),
-        )
+        fix = [Fix(to_copy=f"git tag k3s-frozen -- {shell_word(now)} && git push origin k3s-frozen"), *_lines(*map(_frozen, sets))]
         moving = ", ".join(revision or "HEAD" for revision in values["value"])
         return block(f"{_count(unfrozen)} on the source follow {moving}, so a commit for the target also changes the source", fix, **values)
     if not on_source:
@@ -133,19 +131,16 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
             *(["turns on automated sync"] if automated else []),
         ]
         problems.append(f"ApplicationSet {name} {' and '.join(problems_of_set)}")
-        fixes += [f"# target: ApplicationSet {name}", "spec:"]
-        fixes += ["  generators:", "    - list: {elements: []} # {name: NAME, path: PATH} of each app that is to move"] if open_ else []
-        fixes += ["  template: {spec: {syncPolicy: {automated: null}}}"] if automated else []
+        fixes += file_lines(f"# target: ApplicationSet {name}", "spec:")
+        fixes += file_lines("  generators:", "    - list: {elements: []} # {name: NAME, path: PATH} of each app that is to move") if open_ else []
+        fixes += [Fix(to_copy="  template: {spec: {syncPolicy: {automated: null}}}")] if automated else []
     values = {"value": len(problems), "threshold": 0, "cluster": "target"}
     if problems:
         return block("; ".join(problems), fixes, **values)
     automated_apps = sorted(name for name, application in applications.items() if name in apps and is_automated(application))
     if automated_apps:
-        return block(
-            f"automated sync is on for apps of the plan on the target: {', '.join(automated_apps)}",
-            _lines(f"argocd app set {shell_word(name)} --sync-policy none" for name in automated_apps),
-            **values,
-        )
+        looks = [Fix(to_copy=f"argocd app set {shell_word(name)} --sync-policy none") for name in automated_apps]
+        return block(f"automated sync is on for apps of the plan on the target: {', '.join(automated_apps)}", looks, **values)
     return ok(f"automated sync is off for all apps of the plan ({count(len(applications), 'Application')} checked)", **values)
 
 

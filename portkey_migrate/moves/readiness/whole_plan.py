@@ -5,6 +5,7 @@ from __future__ import annotations
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown
 from portkey_migrate.core.text import listed
@@ -24,12 +25,8 @@ def everything_is_assigned(context: Context) -> CheckResult:
     except Blocked as error:
         return unknown(error.what, error.why, cluster="source")
     if unassigned:
-        fix = [
-            "add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:",
-            "leave-behind:",
-            "  objects:",
-            *(f"  - {name}" for name in unassigned),
-        ]
+        advice = Fix("add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:")
+        fix = [advice, *file_lines("leave-behind:", "  objects:", *(f"  - {name}" for name in unassigned))]
         what = f"these would end with K3s, because they move with no app: {listed(unassigned, _SHOWN)}"
         return block(what, fix, value=len(unassigned), threshold=0, cluster="source")
     return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
@@ -45,7 +42,7 @@ def plan_can_finish(context: Context) -> CheckResult:
         return skip("a machine has left K3s already", cluster="source")
     if refused := context.migration.stranded():
         what = f"the plan cannot finish, because these apps cannot move: {listed([f'{name} ({why})' for name, why in refused.items()], _SHOWN)}"
-        return block(what, "migrate preflight", value=len(refused), threshold=0, cluster="source")
+        return block(what, Fix(to_copy="migrate preflight"), value=len(refused), threshold=0, cluster="source")
     order = prove(context)
     data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
     before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()

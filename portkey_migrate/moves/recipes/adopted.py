@@ -13,6 +13,7 @@ from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import stopped_fields
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import ALWAYS, Check, Item, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory, matches
 from portkey_migrate.core.model.answers import Answer
@@ -104,7 +105,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
     failing += [f"{place.label} has no address on Talos" for place in without_address]
     values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "target"}
     if failing:
-        looks = "\n".join(f"kubectl get pods,ingresses -n {shell_word(namespace)}" for namespace in inventory.namespaces)
+        looks = [Fix(to_copy=f"kubectl get pods,ingresses -n {shell_word(namespace)}") for namespace in inventory.namespaces]
         return not_yet(listed(failing), None, "the app to answer", **values, **{RETRY_AFTER: 0.5}).changed(fix=looks)
     relayed = {host.name for host in inventory.hosts if host.source_address}
     if lost := [name for name in look_up(context, [inventory]) if name.leads_to("source") and name.name not in relayed]:

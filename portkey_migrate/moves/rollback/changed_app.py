@@ -12,11 +12,11 @@ from portkey_migrate.apps.platform.platforms import clusters_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.events import EventHandler
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.rows import NewRow, Subject
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.comparison import Difference, Record, answer, compare
-from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.copies_back import has_attempt
 from portkey_migrate.moves.rollback.without_talos import target_has_ended

@@ -6,6 +6,7 @@ from portkey_migrate.apps.nodes.machine_data import only_node
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import inventory_of
@@ -49,6 +50,6 @@ def rollback_is_possible(context: Context) -> CheckResult:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
     values = {"value": len(missing), "threshold": 0, "nodes": len(schedulable), "cluster": "source"}
     if missing:
-        fix = "kubectl uncordon NODE" if not schedulable else f"migrate rollback task {moved}" if moved else ""
+        fix = Fix(to_copy="kubectl uncordon NODE") if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
         return block("; ".join(missing), fix, **values)
     return ok(f"{len(schedulable)} node{'' if len(schedulable) == 1 else 's'} can run Pods, {len(wanted)} objects exist", **values)

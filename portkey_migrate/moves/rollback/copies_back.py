@@ -30,7 +30,7 @@ def replication_back(row: Row | NewRow) -> OfCluster | None:
 
 def lacks_room_to_keep(error: MigrateError) -> bool:
     """Whether a copy has failed only because it could not save what it replaces."""
-    result = error.data.get("result")
+    result = error.result
     return result is not None and result.values.get("reason") == NO_ROOM_TO_KEEP
 
 

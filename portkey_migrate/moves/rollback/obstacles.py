@@ -16,7 +16,8 @@ from portkey_migrate.core.cluster.conditions import condition_holds
 from portkey_migrate.core.cluster.context import Context, is_finished, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.cluster.workloads import claims_of_pods, is_on, pod_spec
-from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.errors import MigrateError, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import CLUSTERS, Member, Ref, value_at
@@ -48,7 +49,7 @@ def obstacles(context: Context, rows: Sequence[NewRow]) -> Iterator[CheckResult]
         try:
             yield from results
         except MigrateError as error:
-            if error.data.get("status") != HTTPStatus.FORBIDDEN:
+            if not isinstance(error, Unreachable) or error.status != HTTPStatus.FORBIDDEN:
                 raise
             yield warn(f"not everything was checked, so {APPLY_ROLES}: {error.what}")
 
@@ -67,7 +68,7 @@ def _other_users(context: Context) -> Iterator[CheckResult]:
             is_created = kind != "Pod" and metadata.get("ownerReferences")  # by an operator or a CronJob: its Pods show whose it is
             if claims and is_on(found) and not (ends or is_created or (kind, metadata["name"]) in own or saves_files(found, inventory)):
                 verb, *options = _STOPS.get(kind, ("delete", "--ignore-not-found"))
-                stop = kubectl_line(context, side, namespace, [verb, f"{kind.lower()}/{metadata['name']}", *options])
+                stop = Fix(to_copy=kubectl_line(context, side, namespace, [verb, f"{kind.lower()}/{metadata['name']}", *options]))
                 yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts claim {claims}", stop)
     yield from (block(user, "end it on K3s") for user in (*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)))
 

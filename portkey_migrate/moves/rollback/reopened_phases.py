@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from portkey_migrate.core.events import EventHandler
 from portkey_migrate.journal.rows import Subject
-from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.state_machines.phase import CLOSED, OPEN, PHASE, SOAKING
 from portkey_migrate.moves.triggers.without_steps import Reopen, Reset

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import MigrateError, NotServed, Refused, Unreachable
+from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Observation, Ref, matches
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok, warn
@@ -117,7 +118,7 @@ def row_for_runbook(journal: Journal, row: NewRow) -> NewRow:
     return replace(row, change=replace(row.change, uid=uids[-1]))
 
 
-def kept_result(change: Change, why: str, fix: str = "", **values: str) -> CheckResult:
+def kept_result(change: Change, why: str, fix: Fixes = "", **values: str) -> CheckResult:
     """The result for an object that a rollback leaves in place."""
     return warn(f"{change.ref} stays: {why}", fix, **values, **{LEFTOVER: str(change.ref)})
 

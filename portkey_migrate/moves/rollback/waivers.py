@@ -16,12 +16,14 @@ from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.errors import Refused, Unreachable
+from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.text import count
 from portkey_migrate.journal.rows import NewRow, Row, Subject
+from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.engine.hooks import EventHandler
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
@@ -55,9 +57,8 @@ class Waiver:
         return TALOS_IS_OFF if self.talos_is_off else WITHOUT_COPY if self.without_copy else OVERWRITE if self.overwrite else ""
 
     @property
-    def reason(self) -> str:
-        given_up = "declined the copy back" if self.without_copy else "given up the files that the copy back replaces"
-        return f"requested by the operator, who has {'stated that Talos is off' if self.talos_is_off else given_up}"
+    def reason(self) -> Purpose:
+        return Purpose.WITHOUT_TALOS if self.talos_is_off else Purpose.WITHOUT_COPY if self.without_copy else Purpose.OVERWRITES
 
     def applies_to(self, row: Row | NewRow, context: Context) -> bool:
         if self.talos_is_off:
@@ -102,7 +103,10 @@ class RollbackNeeds:
                 raise Refused(
                     f"{self.subject.id} has a Pod on {', '.join(sorted(silent))}, and that node of Talos is not ready",
                     why="It may still write. Start the machine again, or switch it off. If it will not return, also delete its node",
-                    hint=f"migrate rollback {self.subject.id} (when the node is ready) | migrate rollback {self.subject.id} --talos-is-off",
+                    hint=(
+                        Hint(f"migrate rollback {self.subject.id}", "when the node is ready"),
+                        f"migrate rollback {self.subject.id} --talos-is-off",
+                    ),
                 )
         if missing := self._deleted_claims(rows):
             raise Refused(

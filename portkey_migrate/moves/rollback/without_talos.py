@@ -31,8 +31,6 @@ if TYPE_CHECKING:
 # A rollback without Talos records them in their places, with the effect `postponed`, and skips them. The next `migrate rollback` runs them as a
 # transition of its own.
 
-#: `Transition.why` of the rollback that runs them.
-COMPLETES = "completes the rollback that was made while Talos was off"
 #: What only the machine that ran the app can confirm.
 _OF_THE_MACHINE = ("pods-ended:target", "stopped:target")
 
@@ -81,7 +79,7 @@ def _object(row: Row | NewRow, context: Context) -> Ref | None:
     try:
         return items.step_of(item).ref(context) if isinstance(item, (Step, Undo)) else None
     except Unreachable as error:
-        if error.data.get("cluster") != "target":
+        if error.cluster != "target":
             raise
         return Ref("target", "", "", "")  # only Talos knows its name
 

@@ -9,9 +9,8 @@ Only this module imports the library. A machine is not bound to its models, beca
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from functools import cache
+from functools import cache, partial
 from itertools import pairwise
-from operator import methodcaller
 from typing import Any, Final, NamedTuple, Protocol
 
 from portkey_migrate.core.errors import Refused
@@ -140,22 +139,39 @@ def _reduced(life: Lifecycle, states: tuple[str, ...], outage_states: tuple[str,
 
 
 class Model(Protocol):
-    """What a machine calls on the model of a trigger."""
+    """The state and the guards of a trigger (`moves/triggers/model.py`)."""
 
     state: str
 
-    def run_rule(self, name: str) -> bool: ...
-    def run_check(self, id_: str) -> bool: ...
+    def run_rule(self, name: str) -> None: ...
+    def run_check(self, id_: str) -> None: ...
     def no_guard_blocks(self) -> bool: ...
-    def record(self) -> None: ...
-    def act(self) -> None: ...
-    def commit(self) -> None: ...
 
 
-def _conditions(arrow: Arrow) -> list[Callable[[Model], bool]]:
-    """The library stops at the first false condition. So each guard keeps its result and passes, and the last condition decides."""
-    rules = [methodcaller("run_rule", rule) for rule in arrow.rules]
-    return [*rules, *(methodcaller("run_check", id_) for id_ in arrow.checks), methodcaller("no_guard_blocks")]
+class Stages(NamedTuple):
+    """What a machine calls if no guard blocks, in this order. It sets the new state before the last one."""
+
+    record: Callable[[], None]
+    act: Callable[[], None]
+    commit: Callable[[], None]
+
+
+def _guards_pass(arrow: Arrow, model: Model, _stages: Stages | None = None) -> bool:
+    """The one condition of an arrow. The library would stop at the first false one of several, but the operator is to see every obstacle."""
+    for rule in arrow.rules:
+        model.run_rule(rule)
+    for id_ in arrow.checks:
+        model.run_check(id_)
+    return model.no_guard_blocks()
+
+
+def _record_and_act(_model: Model, stages: Stages) -> None:
+    stages.record()
+    stages.act()
+
+
+def _commit(_model: Model, stages: Stages) -> None:
+    stages.commit()
 
 
 def _with_resumptions(arrows: Sequence[Arrow]) -> Iterator[Arrow]:
@@ -175,23 +191,17 @@ def _machine(life: Lifecycle) -> Any:
     # `auto_transitions` would add triggers that skip every guard.
     machine: Any = Machine(model=None, states=list(life.states), initial=life.first, auto_transitions=False)
     for arrow in _with_resumptions(life.arrows):
-        machine.add_transition(
-            f"{arrow.trigger}:{arrow.dest}",
-            source=list(arrow.sources),
-            dest=arrow.dest or None,
-            conditions=_conditions(arrow),
-            before=[methodcaller("record"), methodcaller("act")],
-            after=methodcaller("commit"),
-        )
+        trigger, guards = f"{arrow.trigger}:{arrow.dest}", partial(_guards_pass, arrow)
+        machine.add_transition(trigger, list(arrow.sources), arrow.dest or None, conditions=guards, before=_record_and_act, after=_commit)
     return machine
 
 
-def fire(life: Lifecycle, model: Model, trigger: str, dest: str) -> bool:
+def fire(life: Lifecycle, model: Model, trigger: str, dest: str, stages: Stages) -> bool:
     """Fires a trigger. False: a guard blocks, and nothing was recorded. Raises `Refused` if the lifecycle has no such arrow."""
     event = _machine(life).events.get(f"{trigger}:{dest}")
     if event is None or model.state not in event.transitions:
         raise _no_arrow(model, trigger, dest)
-    return bool(event.trigger(model, model))  # the second one is the argument of each callback
+    return bool(event.trigger(model, model, stages))  # the last two are the arguments of each callback
 
 
 def allows(life: Lifecycle, model: Model, trigger: str, dest: str) -> bool:
@@ -199,7 +209,7 @@ def allows(life: Lifecycle, model: Model, trigger: str, dest: str) -> bool:
     arrow = life.arrow(trigger, model.state, dest)
     if arrow is None:
         raise _no_arrow(model, trigger, dest)
-    return all(condition(model) for condition in _conditions(arrow))
+    return _guards_pass(arrow, model)
 
 
 def _no_arrow(model: Model, trigger: str, dest: str) -> Refused:

@@ -10,6 +10,7 @@ from typing import ClassVar, NoReturn
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_with_a_pod
@@ -81,7 +82,7 @@ class _Back(Model):
         if serves and results[0].passes and "target" in context.identity and any(row.item.get("effect") == "starts:source" for row in rows):
             results += obstacles(context, rows)
         if not (result := worst_of(results, results[0])).passes:
-            what, hint = f"rollback-is-possible: {result.message}", f"migrate rollback {self.subject.id} (after that fix)"
+            what, hint = f"rollback-is-possible: {result.message}", Hint(f"migrate rollback {self.subject.id}", "after that fix")
             raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
         if result.verdict == "warn":
             self.execution.say({"event": "note", "text": f"Warning: {result.message}"})
@@ -99,7 +100,7 @@ class _Back(Model):
             self.execution.say({"event": "note", "text": f"Warning: the files in the Pods on Talos were not measured: {error.what}"})
             return
         if not result.passes:
-            id_, hint = no_data_ends_with_a_pod.id, f"migrate rollback {self.subject.id} (after that fix)"
+            id_, hint = no_data_ends_with_a_pod.id, Hint(f"migrate rollback {self.subject.id}", "after that fix")
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
         if FOR_THE_QUESTION in result.values:
             self.execution.say({"event": "note", "text": result.values[FOR_THE_QUESTION]})
@@ -148,6 +149,7 @@ class Rollback(_Back):
         needs = self.execution.rollback_needs(self.subject) if self.life.prepared else None
         return None if needs is None or needs.has_nothing_on_talos(self.dest) else needs
 
+    @rule_of(_Back.undos_are_known)
     def undos_are_known(self) -> None:
         refuse_rollback_that_skips(self.subjects, self.subject, [self.dest, *self.later_parts])
 
@@ -189,7 +191,7 @@ class Rollback(_Back):
         result = check_until(self._context, id_, LEASE_TIMEOUT)
         if not result.passes:
             command = f"migrate rollback {self.subject.id} --to {to}" if to else f"migrate rollback {self.subject.id}"
-            hint = f"{command} (when this check passes)"
+            hint = Hint(command, "when this check passes")
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
         if to and result.verdict == "warn":
             self.execution.say({"event": "note", "text": result.message})

@@ -45,7 +45,7 @@ class Finish(Advance):
             raise Refused(
                 f"these have not moved yet: {named}",
                 why="move each of them, adopt one that you have moved by hand, or forget one that is gone",
-                hint=" | ".join(f"migrate {verb} {unmoved[0].id}" for verb in ("advance", "adopt", "forget")),
+                hint=[f"migrate {verb} {unmoved[0].id}" for verb in ("advance", "adopt", "forget")],
             )
 
     def _is_left(self, subject: Subject) -> bool:

@@ -66,17 +66,16 @@ class _Forward(Model):
         """By id, and one time for all: they share the results of LIST calls, so they see the same state."""
         return {check.id: check for check in self.applicable_checks()}, self.context.refresh().now()
 
-    def run_check(self, id_: str) -> bool:
+    def run_check(self, id_: str) -> None:
         if self.refusals:
             self._leaves_out_checks = True
-            return True
+            return
         applicable, now = self._checks
         try:
             if id_ in applicable:
                 self.check_records.append(run_check(self.context, self.subject.id, applicable[id_], now, self.execution.say))
         except (Refused, Unreachable) as refusal:  # a cluster cannot be read, so the other checks would only wait for it
             self.refusals.append(refusal)
-        return True
 
     def no_guard_blocks(self) -> bool:
         """Records the result of every check, also if all have passed."""
@@ -204,14 +203,16 @@ class Resume(_Forward):
         self._downtime_began = any(row.attempt for row in self.rows if row.n > confirmed)
         self.context = self.subjects.context(self.subject, self.transition)
 
-    def run_rule(self, name: str) -> bool:
+    def run_rule(self, name: str) -> None:
         """A rule runs again only if this class has a body for it. The transition has passed the others on its arrow."""
-        return name not in self.rules or super().run_rule(name)
+        if name in self.rules:
+            super().run_rule(name)
 
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
         refuse_without_operator(self.subjects, self.subject, self.dest, [item for row, item in self._recorded if row.done_at is None])
 
+    @rule_of(_Forward.window_is_open)
     def window_is_open(self) -> None:
         if not self._downtime_began:
             super().window_is_open()
@@ -246,7 +247,7 @@ def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, 
         raise OutsideWindow(
             f"{subject.id} may only move {window.text} ({timezone}). The window opens {when:%a %Y-%m-%d %H:%M}",
             hint=f"migrate advance {subject.id}",
-            opens=when,
+            until=when,
         )
 
 

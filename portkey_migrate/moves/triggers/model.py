@@ -1,4 +1,8 @@
-"""What all models share: the guards run, the first refusal names the others, and a guard that is left out after it is named, too."""
+"""The base class of the triggers. `moves/engine/transitions.py` creates one for each transition, and fires it.
+
+The guards run first: the first refusal names the others, and a guard that is left out after it is named too. Then come `record`, `act` and `commit`.
+To follow a move from here, open these three in `forward.py` or `back.py`; `act` calls `Execution.run`.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from typing import ClassVar
 from portkey_migrate.core.errors import Interrupted, MigrateError, UnknownName
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.state_machines import lifecycle
-from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, Stages
 from portkey_migrate.moves.triggers.rule import Body, Rule, rules_declared_in
 from portkey_migrate.systems.local import log
 
@@ -29,9 +33,12 @@ class Model:
     left_out: list[str] = field(init=False, default_factory=list)  # the rules that did not run after a refusal
 
     def __init_subclass__(cls) -> None:
-        """A method that overrides the body of a rule takes its place."""
-        inherited = {name: (rule, vars(cls).get(body.__name__, body)) for name, (rule, body) in cls.rules.items()}
-        cls.rules = inherited | rules_declared_in(cls)
+        """A rule is replaced only by a method that `@rule_of` marks, so that nobody changes a guard unseen."""
+        declared = rules_declared_in(cls)
+        for name, (_, body) in cls.rules.items():
+            if body.__name__ in vars(cls) and name not in declared:
+                raise TypeError(f"{cls.__name__}.{body.__name__} replaces the rule {name}, and needs @rule_of")
+        cls.rules = {**cls.rules, **declared}
 
     def __post_init__(self) -> None:
         self.state = self.subject.state
@@ -44,7 +51,7 @@ class Model:
     def try_to_fire(self) -> MigrateError | None:
         """Returns the refusal if a guard blocks. An error of a later stage is raised."""
         with log.bound(subject=self.subject.id, trigger=self.trigger):
-            if lifecycle.fire(self.life, self, self.trigger, self.dest):
+            if lifecycle.fire(self.life, self, self.trigger, self.dest, Stages(self.record, self.act, self.commit)):
                 return None
             self.report_left_out()
         first = self.refusals[0]
@@ -69,15 +76,14 @@ class Model:
 
     # ---- called by the machine, in this order ----
 
-    def run_rule(self, name: str) -> bool:
+    def run_rule(self, name: str) -> None:
         rule, body = self.rules[name]
         if not (rule.only_if_clear and self.refusals):
             self.keep_refusal(lambda: body(self))
         elif not rule.asks:
             self.left_out.append(rule.name)
-        return True
 
-    def run_check(self, id_: str) -> bool:
+    def run_check(self, id_: str) -> None:
         raise UnknownName(f"the check {id_} is on an arrow of {self.subject.kind} that can only have rules")
 
     def no_guard_blocks(self) -> bool:

@@ -20,11 +20,11 @@ class RecordAdvance(Advance):
     record_rows: Callable[[Transition], None]
     has_ended: bool  # False: the next command resumes it
 
-    def run_rule(self, name: str) -> bool:
-        return True
+    def run_rule(self, name: str) -> None:
+        """The lost computer has run the rules."""
 
-    def run_check(self, id_: str) -> bool:
-        return True
+    def run_check(self, id_: str) -> None:
+        """The lost computer has run the checks."""
 
     def record(self) -> None:
         if (open_ := self.subjects.journal.open_transition(self.subject.id)) is None:

@@ -30,6 +30,7 @@ from typing import Any, NamedTuple, cast
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import UPDATE_TIMERS
 from portkey_migrate.core.errors import Blocked, Conflict, NoReply, SendRefused, UnknownName, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.ports import CommandResult, RunCommand
 from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_line
@@ -138,14 +139,14 @@ class Hosts:
         """A machine has no watch, so this only waits a second."""
         self._sleep(min(timeout, _POLL_INTERVAL))
 
-    def obstacle(self, machine: str, *, timeout: float) -> tuple[str, str]:
+    def obstacle(self, machine: str, *, timeout: float) -> tuple[str, str | Fix]:
         """Why commands do not run as root on a machine, and the remedy. Both are empty if they do."""
         ran = self._run_read(Machine.of(machine), "id -u", timeout)
         *greeting, user = ran.stdout.splitlines() or [""]
         if self._login is None and ran.code:
             return _last_line(ran), "start qemu-guest-agent on the machine, allow it guest-exec, and give the token VM.GuestAgent.Unrestricted"
         if ran.code in _NO_REPLY:  # run by hand, ssh shows an unknown host key and asks
-            return _last_line(ran), shell_line(self.command(machine, "true"))
+            return _last_line(ran), Fix(to_copy=shell_line(self.command(machine, "true")))
         if ran.code:
             return _last_line(ran), "let the user run sudo without a password (NOPASSWD in /etc/sudoers.d), or log in as root"
         if user != "0":

@@ -11,6 +11,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, NoReturn
 
 from portkey_migrate.core.errors import SendRefused, Unreachable
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Change, Observation, value_at
 from portkey_migrate.core.model.kind_names import BARE_KINDS
 from portkey_migrate.systems.kube.api import Kube
@@ -94,7 +95,7 @@ class ExportedKube(Kube):
         self._refuse(str(change.ref))
 
     def _refuse(self, what: str) -> NoReturn:
-        raise Unreachable("K3s has ended", why=what, hint="migrate rollback all (starts K3s again)")
+        raise Unreachable("K3s has ended", why=what, hint=Hint("migrate rollback all", "starts K3s again"))
 
 
 def _split(path: str) -> tuple[str, str, str, str]:

@@ -56,9 +56,9 @@ def list_everything(
             items = _pages(kube, kube.catalog.remembered(name), METADATA if name in only_metadata else "application/json")
             listing.objects[name] = [keep(kube.catalog.remembered(name), item) for item in items]
         except Unreachable as error:
-            if not error.data.get("status"):
+            if not error.status:
                 kube.get("/version", "its version")  # raises if the whole cluster is silent, and not only a webhook of this kind
-            listing.unread[name] = "forbidden" if error.data.get("status") == HTTPStatus.FORBIDDEN else error.why
+            listing.unread[name] = "forbidden" if error.status == HTTPStatus.FORBIDDEN else error.why
     return listing
 
 

@@ -224,7 +224,7 @@ class KubeQuestions(Reader):
             try:
                 reply = self.get(kind.path(namespace), f"{resource} of {namespace}", {"limit": "500"}, METADATA)
             except Unreachable as error:
-                if error.data.get("status") != HTTPStatus.FORBIDDEN:
+                if error.status != HTTPStatus.FORBIDDEN:
                     raise Unreachable(f"{resource} of the {self.side} cannot be listed: {error.why}") from error
                 forbidden.append(resource)
                 continue

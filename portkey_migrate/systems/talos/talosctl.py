@@ -155,14 +155,14 @@ class Talosctl:
         if minor(self.version()) != minor(self.talos):
             show = shell_line([*self.words, "version", "--client"])
             found = self.version() or "of an unknown version"
-            raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint="\n".join(download(self.talos)))
+            raise Blocked(f"talosctl is {found}, and the plan's machines have Talos {self.talos}", why=show, hint=download(self.talos))
         return self._run([*self.words, *arguments], timeout, stdin)
 
     def version(self) -> str:
         if not self._version:
             ran = self._run([*self.words, "version", "--client"], READ)
             if ran.code == NOT_FOUND:
-                raise Usage(f"{self.words[0]} is not installed", hint="\n".join(download(self.talos or PROPOSED_TALOS)))
+                raise Usage(f"{self.words[0]} is not installed", hint=download(self.talos or PROPOSED_TALOS))
             self._version = parse_version(ran.stdout)
         return self._version
 

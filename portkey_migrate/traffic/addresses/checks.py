@@ -11,13 +11,14 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, OpenPort, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses import pools
 
-Obstacle = tuple[str, str]  # why an address cannot move, and the remedy
+Obstacle = tuple[str, str | Fix]  # why an address cannot move, and the remedy
 POD_ON_EACH_NODE = "unless Cilium uses BGP, set `externalTrafficPolicy: Cluster` on K3s, or run a Pod on each node that announces"
 ONE_ADDRESS = "facts/platform-components#one-address-on-two-clusters"
 #: Seconds. The API server clears the status of a Service at once, and the node that announces the address follows without a report.
@@ -90,7 +91,7 @@ def _with_external_addresses(context: Context, result: CheckResult) -> CheckResu
     fix = "remove `externalIPs` from the manifest of the Service, or `externalIPs: true` from the CiliumL2AnnouncementPolicy of Talos"
     if policies is not None and (inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD))):
         return block(what, fix, value=len(addresses), threshold=0, cluster="both")
-    return warn(f"{result.message}; {what}", filter(None, (result.fix, fix)), **result.values)
+    return warn(f"{result.message}; {what}", (*result.fixes, fix), **result.values)
 
 
 def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Iterable[Obstacle]) -> CheckResult:
@@ -123,7 +124,7 @@ def _of_the_app(context: Context, ports: Sequence[OpenPort]) -> Iterator[Obstacl
     for port in {_name(port): port for port in ports}.values():
         address, service = port.addresses[0], context.get(port.service_ref("source")).object or {}
         if address not in published_addresses(service):
-            yield f"{_name(port)} does not have {address} on K3s any more", f"migrate rollback {context.subject.replace('/', ' ')} --to planned"
+            yield f"{_name(port)} does not have {address} on K3s any more", Fix(to_copy=back_to_planned(context.subject))
         if (product := pools.product_of(context, "target")) and pools.annotations_named(service, product.names_pool):
             fix = f"in its manifest, replace the annotation address-pool with metallb.io/loadBalancerIPs: {address}"
             yield f"{_name(port)} asks for a pool by its name, and {address} is in a pool of its own on Talos", fix

@@ -12,12 +12,13 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, Side, value_at
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_word, visible
+from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.traffic.answers import record as answers_record
 from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
@@ -54,7 +55,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     failing += [_behind(entry) for entry in hidden if _is_dead(context, entry)]
     values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
-        looks = [f"repair the app on K3s first: kubectl get pods -n {shell_word(namespace)}" for namespace in inventory.namespaces]
+        looks = [Fix("repair the app on K3s first", f"kubectl get pods -n {shell_word(namespace)}") for namespace in inventory.namespaces]
         return block(_joined(failing), [*looks, "if only this path fails, name one that works with `http:` in phases/apps.yaml"], **values)
     record = {**{entry.place.key: entry.answer for entry in recorded}, **answers_record.read_plain_http(context, inventory, recorded)}
     answers_record.keep(context, record)
@@ -246,7 +247,7 @@ def _also_through_talos(comparison: Comparison, on_k3s: CheckResult) -> CheckRes
     if result.passes:
         return result if result.verdict == "warn" else on_k3s
     changes = dict.fromkeys(name.remedy("source") for name in names.values())
-    return result.changed(fix="\n".join(map(visible, ["K3s serves the app, but its users are led to Talos", *changes, "then run the command again"])))
+    return result.changed(fix=["K3s serves the app, but its users are led to Talos", *changes, "then run the command again"])
 
 
 def compare(comparison: Comparison, name: str, requests: Sequence[Request], waits_for: Collection[Severity], side: Side) -> CheckResult:

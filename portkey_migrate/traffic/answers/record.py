@@ -11,6 +11,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Side, value_at
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREETS, WAITS, Answer
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
@@ -51,7 +52,7 @@ class Difference(NamedTuple):
     what: str  # the place and the cluster
     before: str
     now: str
-    remedy: str
+    remedy: str | Fix
 
     @property
     def text(self) -> str:
@@ -95,7 +96,7 @@ def difference_of_service(place: Place, side: str, before: Answer | None, now: P
     return Difference(Severity.CHANGED if works else Severity.DOWN, what, str(status or "2xx"), now.text, _look_at_pods(place, side))
 
 
-def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https: bool) -> tuple[Severity, str] | None:
+def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https: bool) -> tuple[Severity, str | Fix] | None:
     cluster = CLUSTERS[side]
     if now.is_failure:
         controller = f"check that the ingress controller of {cluster} runs and serves port {place.port}, and that this computer reaches it"
@@ -111,7 +112,7 @@ def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https:
     return _of_another_answer(place, side, before, now)
 
 
-def _of_another_answer(place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str]:
+def _of_another_answer(place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix]:
     middlewares = f"compare the Middlewares and annotations of {_route(place)}, and the options of the ingress controller, on both clusters"
     if now.redirect == place.url != before.redirect:
         return Severity.DOWN, f"the address redirects to itself: {middlewares}"
@@ -131,7 +132,7 @@ def _is_alike(before: Answer, now: Answer) -> bool:
     return same_target and len(statuses) == 1 and before.login == now.login
 
 
-def _of_port(place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str] | None:
+def _of_port(place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix] | None:
     if before.connection == CLOSED:
         remedy = f"{CLUSTERS[side]} admits a client that was kept out: compare the firewalls, and the allow lists of the Service or the route"
         return None if now.connection == CLOSED else (Severity.EXPOSED, remedy)
@@ -161,10 +162,12 @@ def _route(place: Place) -> str:
     return f"{place.host.kind.partition('.')[0]} {place.host.namespace}/{place.host.ingress}" if place.host is not None else place.label
 
 
-def _look_at_pods(place: Place, side: str) -> str:
+def _look_at_pods(place: Place, side: str) -> Fix:
     owner = place.host or place.open_port
     namespace = owner.service_ref(side).namespace if owner is not None else ""
-    return f"look at the Pods of the app, at any relay of it on either cluster, and at their logs: kubectl get pods -n {shell_word(namespace)}"
+    return LookAtPod(
+        "look at the Pods of the app, at any relay of it on either cluster, and at their logs", f"kubectl get pods -n {shell_word(namespace)}"
+    )
 
 
 # ---- the record and its requests ----

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, NOT_A_RELAY
 from portkey_migrate.core.cluster.workloads import REPLICAS
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Step
@@ -65,9 +66,8 @@ class StopRelay(OfRelay):
         if any(map(is_ready, relay_pods(context, self.side, self.relay))):
             return ok("a Pod of the relay is ready")
         if (left := self._seconds_left(_RESTART_SECONDS, change, context)) <= 0:
-            return warn(
-                "no Pod of the relay is ready, so callers on Talos will not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}"
-            )
+            fix = Fix(to_copy=f"kubectl get pods -n {shell_word(self.relay.namespace)}")
+            return warn("no Pod of the relay is ready, so callers on Talos will not reach the app", fix)
         return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", **{RETRY_AFTER: left})
 
 

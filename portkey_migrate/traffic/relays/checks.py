@@ -11,6 +11,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_STATE_LABEL
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, workload_kind
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, Ref, Side, value_at
 from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, skip, warn
@@ -32,8 +33,10 @@ def relays_are_ready(context: Context) -> CheckResult:
         return skip("the app needs no relay")
     changed = [*_missing_entrances(context), *(problem for relay in relays for problem in _changes(context, relay))]
     if problems := changed or [problem for relay in relays for problem in _lost_policies(context, relay)]:
-        again = f"prepare the app again: migrate rollback {context.subject.replace('/', ' ')} --to planned"
-        return block(f"somebody has {listed(problems)}", again if changed else "migrate refresh", value=len(problems), threshold=0, cluster="both")
+        again = Fix("prepare the app again", back_to_planned(context.subject))
+        return block(
+            f"somebody has {listed(problems)}", again if changed else Fix(to_copy="migrate refresh"), value=len(problems), threshold=0, cluster="both"
+        )
     is_needed = inventory_of(context).is_public or context.app is None or context.app.called
     if is_needed and (unreached := [problem for relay in relays if (problem := _why_unreached(context, relay))]):
         fix = "give the workload the same labels and ports on both clusters. If nothing calls the app, give it `called: false` in phases/apps.yaml"
@@ -62,7 +65,7 @@ def _entrances_that_do_not_wait(context: Context) -> Iterator[CheckResult]:
         without_cilium = entrance_secret(side, context.plan.connection_wait)[DIGEST_FIELD]
         if value_at(context.get(MakeEntranceSecret(side).ref(context)).object, DIGEST_FIELD) in (None, without_cilium):
             what = f"the entrance of {CLUSTERS[side]} was not made for Cilium, so new connections fail in a downtime instead of waiting"
-            yield warn(what, "migrate refresh", cluster=side, **{FOR_THE_QUESTION: f"T{what[1:]}: run `migrate refresh` first."})
+            yield warn(what, Fix(to_copy="migrate refresh"), cluster=side, **{FOR_THE_QUESTION: f"T{what[1:]}: run `migrate refresh` first."})
 
 
 def _why_unreached(context: Context, relay: Relay) -> str:

@@ -13,6 +13,7 @@ from typing import ClassVar
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, RELAY_PRIORITY, RELAY_STATE_LABEL, relay_name, to_name
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key
 from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
@@ -140,7 +141,7 @@ class _Switch(OfRelay):
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         observed = context.get(ref)
         if observed.object is None and not context.rolling_back:
-            raise Blocked(f"{ref} was deleted", hint=f"migrate rollback {context.subject.replace('/', ' ')} --to planned")
+            raise Blocked(f"{ref} was deleted", hint=back_to_planned(context.subject))
         return observed
 
 
@@ -205,7 +206,8 @@ class ActivateRelay(_Switch):
             return self._settled(self.settle, change, context, ok(f"active, with {ready} of its Pods ready"))
         problem = "active, but no Pod of the relay is ready"
         if context.rolling_back:
-            return warn(f"{problem}: users and callers on Talos do not reach the app", f"kubectl get pods -n {shell_word(self.relay.namespace)}")
+            fix = Fix(to_copy=f"kubectl get pods -n {shell_word(self.relay.namespace)}")
+            return warn(f"{problem}: users and callers on Talos do not reach the app", fix)
         return not_yet(problem, watch, "Pods to be ready")
 
 

@@ -8,6 +8,7 @@ from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
@@ -85,7 +86,8 @@ def stand_in_is_current(context: Context) -> CheckResult:
     """The relays that the target has had for the app since another app moved still match its workloads, labels, ports and policies."""
     own = [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" == context.subject] if _has_stand_ins(context) else []
     if changes := [change for app in own if any(find(ref, context) for ref in app.objects) for change in changes_of(app, context)]:
-        return block(f"the app has changed on K3s: {listed(changes)}", "migrate refresh", value=len(changes), threshold=0, cluster="both")
+        fix = Fix(to_copy="migrate refresh")
+        return block(f"the app has changed on K3s: {listed(changes)}", fix, value=len(changes), threshold=0, cluster="both")
     return ok("no relay of the app is out of date", value=0, threshold=0, cluster="both")
 
 
@@ -102,9 +104,9 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
     values = {"value": len(others) - len(waiting), "threshold": len(others), "cluster": "target"}
     if waiting:
         result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
-        return result.changed(fix=f"{kube_of(context, 'target').kubectl()} get replicasets,pods -A -l {RELAY_LABEL}")
+        return result.changed(fix=Fix(to_copy=f"{kube_of(context, 'target').kubectl()} get replicasets,pods -A -l {RELAY_LABEL}"))
     if changed:
-        return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail", "migrate refresh", **values)
+        return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail", Fix(to_copy="migrate refresh"), **values)
     return ok(f"the relays of {len(others)} planned apps are ready", **values)
 
 

@@ -149,7 +149,7 @@ def test_operator_decides_if_the_cluster_does_not_answer(console: Console, answe
         assert done(result)
     else:
         assert isinstance(result, NeedsOperator)
-        assert "resolve" in str(result.data["failed"].hint)
+        assert "resolve" in str(result.failed.hint)
 
 
 def test_ctrl_c_leaves_the_result_to_the_next_command(console: Console) -> None:

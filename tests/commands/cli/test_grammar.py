@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,7 @@ import pytest
 
 from portkey_migrate.commands.cli import subjects, verbs
 from portkey_migrate.commands.session import plan_files, session
-from portkey_migrate.core.errors import Interrupted, Locked, RolledBack, Usage
+from portkey_migrate.core.errors import Holder, Interrupted, Locked, RolledBack, Usage
 from portkey_migrate.moves.engine.transitions import Outcome
 
 Migrate = Callable[..., Any]
@@ -159,9 +160,8 @@ def test_events_are_printed_as_json_lines(migrate: Migrate, fake_session: FakeSe
 
 def test_exit_status_is_that_of_the_error(migrate: Migrate, fake_session: FakeSession) -> None:
     """With `-o json`, stdout contains the error as one document."""
-    fake_session.result = Locked(
-        "another operator is moving this cluster", hint="migrate status", who="anna", host="ws-12", pid=4411, since="13:58:20", doing="app/paperless"
-    )
+    holder = Holder("anna", "ws-12", 4411, datetime(2026, 11, 24, 13, 58, 20, tzinfo=UTC), "app/paperless")
+    fake_session.result = Locked("another operator is moving this cluster", hint="migrate status", holder=holder)
     output = migrate("advance", "app", "speedtest", "-o", "json")
     document = json.loads(output.out)
     assert (output.status, document["kind"], document["code"], document["next"]) == (5, "Error", "PKM-0501", ["migrate status"])

@@ -188,7 +188,7 @@ def test_one_decision_carries_or_leaves_all_of_a_component(tmp_path, choice, tas
 def test_open_decision_is_one_fault(tmp_path):
     with pytest.raises(PlanInvalid) as invalid:
         load(write(velero(), tmp_path))
-    (fault,) = (fault for fault in invalid.value.data["faults"] if "velero" in fault)
+    (fault,) = (fault for fault in invalid.value.faults if "velero" in fault)
     assert "one of: carry, leave" in fault
 
 

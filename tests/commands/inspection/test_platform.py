@@ -89,7 +89,7 @@ def test_git_gets_no_release_whose_address_would_return_from_a_reference():
 def test_value_that_belongs_to_k3s_or_acts_outside_is_a_decision(tmp_path, values, reason):
     with pytest.raises(PlanInvalid) as undecided:
         load(write(traefik_with(values), tmp_path))
-    (fault,) = (fault for fault in undecided.value.data["faults"] if "platform" in fault)
+    (fault,) = (fault for fault in undecided.value.faults if "platform" in fault)
     assert reason in fault
     assert "hunter2" not in str(files(traefik_with(values)))
 
@@ -203,4 +203,4 @@ def test_wrong_task_is_a_fault(plan_of, tmp_path, keys, fault):
     (tmp_path / "phases/9-more.yaml").write_text(f"goal: More\ndo: [{{task: more, {keys}}}]\n")
     with pytest.raises(PlanInvalid) as invalid:
         load(tmp_path)
-    assert fault in str(invalid.value.data["faults"])
+    assert fault in str(invalid.value.faults)

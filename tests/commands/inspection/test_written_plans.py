@@ -32,7 +32,7 @@ def test_plan_loads_after_only_its_decisions_were_made(home_of: HomeOf, tmp_path
     if any("decide:" in file.read_text() for file in folder.glob("phases/*.yaml")):
         with pytest.raises(PlanInvalid) as undecided:
             load(folder)
-        assert [fault for fault in undecided.value.data["faults"] if UNDECIDED not in fault] == []
+        assert [fault for fault in undecided.value.faults if UNDECIDED not in fault] == []
     answer(folder)
     plan = load(folder)
     assert {app.name for app in home_of(world).apps} == set(plan.apps)

@@ -7,7 +7,7 @@ import pytest
 
 from portkey_migrate.commands.session.leases import RENEW_INTERVAL
 from portkey_migrate.core.errors import LeaseLost, Locked, NotRestored, OlderJournal, OtherJournal, Unreachable
-from portkey_migrate.journal.to_undo import RESTORES
+from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.lab.api.rights import Rule, User
 from portkey_migrate.lab.objects.store import Writer
 from portkey_migrate.systems.kube.lease import DURATION
@@ -84,7 +84,7 @@ def test_expired_lease_is_taken_over_only_with_the_name_of_the_plan(home, anna):
     for answer in ("", "wrong"):
         with pytest.raises(Locked, match="has expired") as refusal:
             ben.moves("c", confirm=answer)
-        assert refusal.value.hint.startswith("migrate advance --confirm home")
+        assert refusal.value.hints[0].command.startswith("migrate advance --confirm home")
     with ben.command(confirm="home") as leases:
         with pytest.raises(NotRestored):
             leases.hold(home.connected())
@@ -201,7 +201,7 @@ def test_lease_in_a_restored_snapshot_is_free(home, anna):
     with ben.command(rolls_back=True) as leases:
         leases.hold(home.connected())
         states = {"leaves": "prepared", "reaches": "prepared", "direction": "back"}
-        leases.journal.begin("app/a", **states, method="stateless", rows=[], plan_hash="", found={}, why=RESTORES)
+        leases.journal.begin("app/a", **states, method="stateless", rows=[], plan_hash="", found={}, why=Purpose.RESTORES)
         home.store.restore("source", snapshot, Writer("restore"))
         ben.renew()
         leases.check("source")

@@ -16,7 +16,7 @@ from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.user_notices import ComingMove
 from portkey_migrate.commands.session import notifications, session
 from portkey_migrate.commands.session.notifications import Notifications
-from portkey_migrate.core.errors import NeedsOperator, PlanInvalid, Usage
+from portkey_migrate.core.errors import FailedMove, NeedsOperator, PlanInvalid, Usage
 from portkey_migrate.core.model import Member, Plan
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.state_machines.app import ONE_BY_ONE
@@ -83,7 +83,7 @@ def test_answered_question_and_stopped_move(plan: Plan, server: Any, monkeypatch
     ask = told.asking(lambda _: "y", RealClock(), str)
     assert ask is not None
     assert ask("Continue?") == "y"
-    told.on_error(NeedsOperator("a reply of a server, with a secret", failed_transition={"subject": Subject("app", "grocy", "started", 0)}))
+    told.on_error(NeedsOperator("a reply of a server, with a secret", move=FailedMove(Subject("app", "grocy", "started", 0), (), None, (), None)))
     assert told.close() == []
     assert server.titles == ["The move of grocy has stopped and needs you"]
     assert "secret" not in str(server.messages)
@@ -134,7 +134,7 @@ def test_unknown_kind_of_message_is_a_fault_of_the_plan(repo: Path, tmp_path: Pa
         (tmp_path / "phases" / file.name).write_text(file.read_text() + more)
     with pytest.raises(PlanInvalid, match="the plan has 1 fault") as error:
         session.load_plan(tmp_path)
-    assert "did you mean downtime?" in str(error.value.data["faults"])
+    assert "did you mean downtime?" in str(error.value.faults)
 
 
 # ---- announcements ----

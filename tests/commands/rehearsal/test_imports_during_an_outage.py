@@ -13,23 +13,23 @@ pytestmark = pytest.mark.world("subprocess")
 SCRIPT = """
 import sys, tempfile
 from pathlib import Path
-from portkey_migrate.moves.engine.transition_runner import TransitionRunner
+from portkey_migrate.moves.engine.outage_record import OutageRecord
 from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 
-users_are_away, users_are_served, output = TransitionRunner._record_outage_start, TransitionRunner._record_outage_end, Path(sys.argv[2])
+users_are_away, users_are_served, output = OutageRecord.before_attempt, OutageRecord.end, Path(sys.argv[2])
 processes.import_modules = lambda: None
 
 def begin_outage(self, item):
     users_are_away(self, item)
-    if self._confirmed and not hasattr(sys, "loaded_before"):
+    if self.is_confirmed and not hasattr(sys, "loaded_before"):
         sys.loaded_before = set(sys.modules)
 
 def end_outage(self):
     output.write_text(" ".join(["outage", *sorted(set(sys.modules) - sys.loaded_before)]))
     users_are_served(self)
 
-TransitionRunner._record_outage_start, TransitionRunner._record_outage_end = begin_outage, end_outage
+OutageRecord.before_attempt, OutageRecord.end = begin_outage, end_outage
 with tempfile.TemporaryDirectory() as folder:
     document = rehearse("app/vaultwarden", to="protected", home=Path(sys.argv[1]), folder=Path(folder), draws=False)
 print(document["verdict"])

@@ -9,11 +9,12 @@ from typing import Any
 
 import pytest
 
+from portkey_migrate.core.errors import Holder
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.results import CheckResult
-from portkey_migrate.journal.lock import Holder
 from portkey_migrate.journal.read import Move, Past, Snapshot
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition
+from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.kinds import lifecycle
 from tests.commands.report.recorded_items import recorded_item
@@ -334,7 +335,9 @@ def _handed_over() -> Snapshot:
 def _as_found() -> Snapshot:
     """Nothing has begun, and two commits to the GitOps repository are missing."""
     fix = "k3s/apps/vaultwarden/values.yaml: volsync.retain: {daily: 7, weekly: 4}\ninfrastructure/applicationset.yaml: ignoreApplicationDifferences"
-    keeps_one = CheckResult("block", {}, "restic keeps only 1 snapshot, at least 3 are required; the ReplicationSource has no retain", fix)
+    keeps_one = CheckResult(
+        "block", {}, "restic keeps only 1 snapshot, at least 3 are required; the ReplicationSource has no retain", read_fixes(fix)
+    )
     records = [
         CheckRecord("app/vaultwarden", "backup-keeps-three", keeps_one, _ago(30)),
         CheckRecord("app/vaultwarden", "target-gitops-is-paused", CheckResult("block", {}, "Application vaultwarden syncs by itself"), _ago(30)),

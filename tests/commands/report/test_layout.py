@@ -9,6 +9,7 @@ from portkey_migrate.commands.report.drawing import fixes, layout
 from portkey_migrate.commands.report.drawing.layout import fold
 from portkey_migrate.commands.report.drawing.pages import Column, Command, Line, Rule, Table
 from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.journal.stored_texts import read_fixes
 
 COLUMNS = (Column("NAME"), Column("WHY", folds=True), Column("NOTE", folds=True, below=True))
 
@@ -54,4 +55,4 @@ def test_no_word_is_cut_or_broken_at_any_width(row, width):
 
 def test_fix_that_quotes_yaml_in_a_sentence_is_folded():
     fix = f"name the node, as `node-names: {{OLD: NEW}}`. {'More words. ' * 9}"
-    assert max(map(len, layout.text(fixes.blocks(fix, "fix "), Terminal(80)).splitlines())) <= 80
+    assert max(map(len, layout.text(fixes.blocks(*read_fixes(fix), "fix "), Terminal(80)).splitlines())) <= 80

@@ -18,12 +18,14 @@ from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.status.history import History
-from portkey_migrate.core.errors import Locked, NotVerified, PlanInvalid, RolledBack
+from portkey_migrate.core.errors import Holder, Locked, NotVerified, PlanInvalid, RolledBack
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import API_VERSION
-from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import duration
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.engine.preview import preview
 from tests.commands.report.golden_files import check_golden
@@ -54,7 +56,7 @@ def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> Non
 
 
 def _record(check: str, verdict: Any, why: str, fix: str = "") -> CheckRecord:
-    return CheckRecord("app/speedtest", check, CheckResult(verdict, {"limit": 2}, why, fix), datetime(2026, 11, 24, 14, 2, tzinfo=UTC))
+    return CheckRecord("app/speedtest", check, CheckResult(verdict, {"limit": 2}, why, read_fixes(fix)), datetime(2026, 11, 24, 14, 2, tzinfo=UTC))
 
 
 RECORDS = [
@@ -133,7 +135,7 @@ def test_error_has_a_code_a_message_a_reason_a_state_and_next_commands() -> None
         "grocy was rolled back to K3s and answers",
         why="ingress class nginx does not exist on Talos",
         safe="Only K3s has the volume open. Was down 2m 03s (limit 5m). Up again.",
-        hint="migrate history app grocy\nmigrate advance app grocy",
+        hint=("migrate history app grocy", "migrate advance app grocy"),
     )
     check_golden("error.txt", failures.screen(error, Terminal(80)))
     assert failures.document(error)["next"] == ["migrate history app grocy", "migrate advance app grocy"]
@@ -143,11 +145,7 @@ def test_error_about_a_lock_describes_its_holder() -> None:
     error = Locked(
         "another operator is moving this cluster",
         hint="migrate status",
-        who="anna",
-        host="ws-12",
-        pid=4411,
-        since=datetime(2026, 11, 24, 13, 58, 20, 16816, tzinfo=UTC),
-        doing="app/paperless, started -> routed",
+        holder=Holder("anna", "ws-12", 4411, datetime(2026, 11, 24, 13, 58, 20, 16816, tzinfo=UTC), "app/paperless, started -> routed"),
     )
     check_golden("locked.txt", failures.screen(error, Terminal(80)))
     at = "2026-11-24T13:58:20.016816+00:00"
@@ -257,8 +255,8 @@ def test_rehearsal_of_the_own_home_says_what_it_simplifies() -> None:
 
 def test_error_after_a_rollback_shows_how_to_fix_its_cause() -> None:
     """For example the command that shows why a Pod is not ready."""
-    cause = NotVerified("scale-up: 0 of 1 Pods ready", result=CheckResult("block", {}, "", "kubectl describe pod/web-1"))
-    assert failures.document(RolledBack("app/x was rolled back", failed=cause))["fix"] == ["kubectl events --for pod/web-1"]
+    cause = NotVerified("scale-up: 0 of 1 Pods ready", result=block("", Fix(to_copy="kubectl describe deployment/web")))
+    assert failures.document(RolledBack("app/x was rolled back", failed=cause))["fix"] == ["kubectl describe deployment/web"]
 
 
 def test_downtime_of_several_moves_is_not_compared_with_the_limit_of_one() -> None:

@@ -18,33 +18,34 @@ from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving, status_page
 from portkey_migrate.commands.report.team import team_page
-from portkey_migrate.core.errors import Blocked, NeedsOperator, NotVerified, RolledBack
+from portkey_migrate.core.errors import Blocked, FailedMove, LogExcerpt, NeedsOperator, NotVerified, RolledBack
+from portkey_migrate.core.hints import Hint, LookAtPod
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.results import CheckResult, block
-from portkey_migrate.core.steps import LogExcerpt
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import Past
 from portkey_migrate.journal.rows import CheckRecord, Subject
+from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.engine import entry_checks
 from tests.commands.report.golden_files import check_golden
 from tests.commands.report.recorded_items import recorded_item
 
 
-def failure_context(snapshot: Any, now: datetime) -> dict[str, Any]:
+def failure_context(snapshot: Any, now: datetime) -> FailedMove:
     """The data of the snapshot's app that the engine adds to its errors."""
     subject = next(subject for subject in snapshot.subjects if subject.kind == "app")
     past = snapshot.past[subject.id]
     move = snapshot.open[0].transition if snapshot.open else past.moves[-1]
     rows = snapshot.open[0].rows if snapshot.open else past.rows
-    return {"subject": subject, "transitions": past.moves, "transition": move, "rows": rows, "now": now}
+    return FailedMove(subject, past.moves, move, rows, now)
 
 
 def test_rollback_before_the_downtime_does_not_report_that_of_an_earlier_move(snapshots: Any, now: datetime) -> None:
     context = failure_context(snapshots["handover-came-home"](), now)
-    later = replace(context["transition"], id=99, begun=now, ended=now, down_from=None, down_to=None)
-    error = RolledBack("app/vaultwarden", failed_transition={**context, "transition": later, "transitions": (*context["transitions"], later)})
+    later = replace(context.transition, id=99, begun=now, ended=now, down_from=None, down_to=None)
+    error = RolledBack("app/vaultwarden", move=context._replace(transition=later, transitions=(*context.transitions, later)))
     assert failures.document(error)["what"] == "app/vaultwarden was rolled back."
 
 
@@ -53,8 +54,8 @@ def test_automatic_rollback_reports_first_where_the_app_runs(snapshots: Any, now
     error = RolledBack(
         "app/vaultwarden went back to prepared: app-answers-on-target",
         why="app-answers-on-target: GET /alive 502 x12, wanted 200; service vaultwarden has no endpoints",
-        hint="migrate history app/vaultwarden | migrate advance app/vaultwarden",
-        failed_transition=failure_context(snapshots["handover-came-home"](), now),
+        hint=("migrate history app/vaultwarden", "migrate advance app/vaultwarden"),
+        move=failure_context(snapshots["handover-came-home"](), now),
     )
     text = failures.screen(error, Terminal(width), tz=UTC)
     message = (
@@ -70,8 +71,8 @@ def test_error_during_an_outage_names_the_silent_node_and_the_runbook(snapshots:
     error = NeedsOperator(
         "app/vaultwarden has stopped in prepared -> quiesced: node-is-responsive",
         why="node-is-responsive: metal0 has not answered since the last Pod was gone",
-        hint="migrate advance app/vaultwarden (looks again) | migrate rollback app/vaultwarden",
-        failed_transition=failure_context(snapshots["handover-silent-node"](), now),
+        hint=(Hint("migrate advance app/vaultwarden", "looks again"), "migrate rollback app/vaultwarden"),
+        move=failure_context(snapshots["handover-silent-node"](), now),
     )
     check_golden(f"parked-in-the-outage-{width or 'piped'}.txt", failures.screen(error, Terminal(width), tz=UTC))
 
@@ -84,7 +85,7 @@ def test_error_without_a_move_is_shown_unchanged() -> None:
 def test_lines_of_a_fix_are_not_folded() -> None:
     """Operators copy them into files."""
     lines = "infrastructure/applicationset.yaml: ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]\nk3s/x/values.yaml: retain: {}"
-    result = CheckResult("block", fix=lines)
+    result = CheckResult("block", fixes=read_fixes(lines))
     error = Blocked("retain-is-rendered: 12 of 19 render none", why=lines, hint="migrate preflight", check="retain-is-rendered", result=result)
     text = failures.screen(error, Terminal(80))
     assert "why" not in text
@@ -108,7 +109,7 @@ def test_lines_of_a_fix_are_not_folded() -> None:
 )
 def test_prose_of_a_fix_is_folded_and_commands_are_not(fix: str, shown: list[str]) -> None:
     """A terminal would break a long sentence in the middle of a word."""
-    result = CheckResult("block", fix=fix)
+    result = CheckResult("block", fixes=read_fixes(fix))
     lines = failures.screen(Blocked("x", result=result), Terminal(80)).splitlines()
     start = next(n for n, line in enumerate(lines) if line.startswith("    fix"))
     assert [line.strip() for line in lines[start : start + len(shown)]] == shown
@@ -135,7 +136,8 @@ def test_logs_are_only_part_of_an_error_on_a_terminal() -> None:
 
 def test_no_command_needs_a_pod_that_the_rollback_has_deleted() -> None:
     commands = ["kubectl -n a describe pod/web-1", "kubectl -n a logs pod/web-1 --all-containers --tail=20"]
-    cause = NotVerified("scale-up", result=block("0 of 1 Pods ready", commands))
+    looks = LookAtPod(to_copy=commands[0], without_pod="kubectl -n a events --for pod/web-1"), LookAtPod(to_copy=commands[1])
+    cause = NotVerified("scale-up", result=block("0 of 1 Pods ready", looks))
     assert failures.document(cause)["fix"] == commands
     assert failures.document(RolledBack("app/x was rolled back", failed=cause))["fix"] == ["kubectl -n a events --for pod/web-1"]
 
@@ -175,7 +177,7 @@ def test_progress_shows_the_downtime_and_the_reasons_of_waits() -> None:
 def _record(subject: str, check: str, why: str = "", fix: str = "") -> CheckRecord:
     verdict: Any = "block" if why else "ok"
     data = entry_checks.recorded_data(registry.check_by_id(check))
-    return CheckRecord(subject, check, CheckResult(verdict, {}, why, fix), datetime(2026, 11, 24, 14, 2, tzinfo=UTC), data=data)
+    return CheckRecord(subject, check, CheckResult(verdict, {}, why, read_fixes(fix)), datetime(2026, 11, 24, 14, 2, tzinfo=UTC), data=data)
 
 
 PAUSE_SYNC = "commit to the ApplicationSet: ignoreApplicationDifferences"

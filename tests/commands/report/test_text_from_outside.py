@@ -33,6 +33,7 @@ from portkey_migrate.core.errors import Blocked, Locked, NeedsOperator, PlanInva
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord
+from portkey_migrate.journal.stored_texts import read_fixes
 
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)
 #: Control characters, invisible characters, symbols that `migrate` uses, and Markdown.
@@ -69,7 +70,7 @@ def append_to_texts(data: Any, text: str, field: str = "") -> Any:
 
 def _preflight(text: str) -> Preflight:
     results = [
-        CheckResult("block", {"limit": "2"}, "metal3 is NotReady", "line one\nline two"),
+        CheckResult("block", {"limit": "2"}, "metal3 is NotReady", read_fixes("line one\nline two")),
         CheckResult("warn", {}, "an owner"),
         CheckResult("ok", {}, "all there"),
     ]
@@ -123,11 +124,11 @@ def _rehearsal(text: str) -> Rehearsal:
 
 
 def _errors(text: str) -> list[Failure]:
-    result = append_to_texts(CheckResult("block", {}, "why", "commit this\nand this"), text)
+    result = append_to_texts(CheckResult("block", {}, "why", read_fixes("commit this\nand this")), text)
     holder = append_to_texts({"who": "anna", "host": "ws", "doing": "advance", "pid": 4411}, text)
     parts = append_to_texts({"why": "why", "safe": "safe"}, text)
     return [
-        Failure(Blocked(f"what{text}", **parts, hint="migrate status\nmigrate advance", check="x", result=result)),
+        Failure(Blocked(f"what{text}", **parts, hint=("migrate status", "migrate advance"), check="x", result=result)),
         Failure(Locked(f"what{text}", **parts, since=NOW, **holder)),
         Failure(PlanInvalid(f"what{text}", **parts, faults=[f"phases/a{text}.yaml:1:1: {n}{text}" for n in range(12)])),
         Failure(NeedsOperator(f"what{text}", **parts)),

@@ -84,7 +84,7 @@ def faults(write: Write) -> Faults:
     def load_faults(files: Mapping[str, str | bytes | None]) -> list[str]:
         with pytest.raises(PlanInvalid) as caught:
             load(write(files), NAMES)
-        return list(caught.value.data["faults"])
+        return list(caught.value.faults)
 
     return load_faults
 

@@ -26,7 +26,7 @@ def test_unknown_product_is_a_fault(write: Write, product: str, fault: str) -> N
     with pytest.raises(PlanInvalid) as caught:
         session.load_plan(write({"migration.yaml": migration}))
     column = 21 + product.index(":") + 2
-    assert caught.value.data["faults"] == [f"phases/migration.yaml:4:{column}: {fault}"]
+    assert caught.value.faults == [f"phases/migration.yaml:4:{column}: {fault}"]
 
 
 def test_storage_of_a_cluster_is_accepted_and_has_no_effect(write: Write) -> None:

@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from portkey_migrate.core.steps import Retry
-from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
+from portkey_migrate.moves.engine.late_requests import SERVER_TIMEOUT
 from tests.support.toy_moves import REQUESTS_OF_A_MOVE, VALUES_AFTER_MOVE, Harness, advance, harness, rollback, run_until_done
 from tests.support.toy_system import Make
 

@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from portkey_migrate.journal.queries import ReadOnlyJournal
-from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
+from portkey_migrate.moves.engine.late_requests import SERVER_TIMEOUT
 from tests.support.lab_operator import lab_operator
 
 pytestmark = pytest.mark.world("fork")

@@ -22,7 +22,8 @@ from portkey_migrate.lab.storage.records import count
 from portkey_migrate.lab.verdict import data_audit
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.engine.transition_runner import TransitionRunner
+from portkey_migrate.moves.engine import late_requests
+from portkey_migrate.moves.engine.sender import Sender
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.api import Kube
 from tests.long.mutation.lab_run import LabRun, RunResult
@@ -65,12 +66,12 @@ def trust_result_of_sync(patch: pytest.MonkeyPatch) -> None:
 
 def compute_change_again(patch: pytest.MonkeyPatch) -> None:
     """A repeated step computes its change from the current state."""
-    original = TransitionRunner._change_to_send
+    original = Sender._change_to_send
 
-    def compute_expected(self: TransitionRunner, row: Row, item: Step | Undo, seen: Observation) -> Change:
+    def compute_expected(self: Sender, row: Row, item: Step | Undo, seen: Observation) -> Change:
         return self._make_change(item, seen) if isinstance(item, Step) else original(self, row, item, seen)
 
-    patch.setattr(TransitionRunner, "_change_to_send", compute_expected)
+    patch.setattr(Sender, "_change_to_send", compute_expected)
 
 
 def overwrite_recorded_change(patch: pytest.MonkeyPatch) -> None:
@@ -117,15 +118,13 @@ def record_after_request(patch: pytest.MonkeyPatch) -> None:
 
 def repeat_at_once(patch: pytest.MonkeyPatch) -> None:
     """Send a request again at once if it gets no reply."""
-    original = TransitionRunner._send
+    original = Sender._send
 
-    def send_twice(
-        self: TransitionRunner, row: Row, item: Step | Undo, sending: Change, change: Change, undo: tuple[Change, ...], seen: Observation
-    ) -> Row:
-        row = original(self, row, item, sending, change, undo, seen)
-        return original(self, row, item, sending, change, undo, seen) if row.reply == "no-reply" else row
+    def send_twice(self: Sender, row: Row, *arguments: Any) -> Row:
+        row = original(self, row, *arguments)
+        return original(self, row, *arguments) if row.reply == "no-reply" else row
 
-    patch.setattr(TransitionRunner, "_send", send_twice)
+    patch.setattr(Sender, "_send", send_twice)
 
 
 def omit_version(patch: pytest.MonkeyPatch) -> None:
@@ -141,7 +140,7 @@ def omit_version(patch: pytest.MonkeyPatch) -> None:
 
 def ignore_missing_reply(patch: pytest.MonkeyPatch) -> None:
     """If the object is unchanged after a request without a reply, assume that the request will never arrive."""
-    patch.setattr(TransitionRunner, "_request_without_reply", lambda *_: None)
+    patch.setattr(late_requests, "undone_by", lambda *_: None)
 
 
 MUTATIONS = [

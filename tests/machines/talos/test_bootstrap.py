@@ -85,8 +85,7 @@ class Computer:
         journal = Journal.open(self.home / "state", world="lab:toy", clock=self.clock, ids=Ids())
         try:
             connections = session.Connections("lab:toy", ports, settings, plan)
-            connections.use(journal)
-            connections.set_unverified(session.Options(), journal.pins())
+            connections = connections.with_journal(journal, session.Options())
             journal.seed(plan, lifecycle)
             clusters = Clusters(plan, journal, ports, connections.connect, lambda _: None)
             return do(Transitions(Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps), lambda _: None))

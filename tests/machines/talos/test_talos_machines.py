@@ -67,7 +67,7 @@ def test_other_version_of_talosctl_is_refused(home: Home) -> None:
     home.talosctl.version = "v1.14.0"
     with pytest.raises(Blocked, match=r"talosctl is v1\.14\.0, and the plan's machines have Talos v1\.12\.3") as caught:
         home.run(MakeSecrets())
-    assert caught.value.hint.startswith("curl -fLo talosctl https://github.com/siderolabs/talos/releases/download/v1.12.3/")
+    assert caught.value.hints[0].command.startswith("curl -fLo talosctl https://github.com/siderolabs/talos/releases/download/v1.12.3/")
     assert not home.credentials.exists()
 
 

@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.moves import kinds, methods
-from portkey_migrate.moves.engine.transition_runner import _external_change
+from portkey_migrate.moves.engine.sender import _external_change
 from tests.support import toy_system
 from tests.support.inventories import make_inventory
 from tests.support.toy_moves import (

@@ -18,7 +18,8 @@ from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.volumes.ceph import RestorePoint
 from portkey_migrate.journal.rows import Row, Subject, Transition
-from portkey_migrate.moves.engine.hooks import OutageEvents, resumed_event
+from portkey_migrate.moves.engine.execution import resumed_event
+from portkey_migrate.moves.engine.outage_record import OutageEvents
 from portkey_migrate.moves.engine.questions import about, fill_in, refuse_without_operator, rounded
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.rollback.question import question_about_all, rollback_question

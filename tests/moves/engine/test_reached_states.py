@@ -110,7 +110,7 @@ def test_resolve_refuses_a_step_that_is_not_open(tmp_path: Path, harness: Harnes
     run_until_done(harness, advance("prepared"))
     unused: Any = None
     with Journal.open(harness.folder, world="lab:toy", clock=harness.clock, ids=Ids()) as journal:
-        session = Session(PLAN, journal, Connections("lab:toy", harness.ports(), unused, PLAN), unused, unused, unused, unused, unused)
+        session = Session(PLAN, journal, Connections("lab:toy", harness.ports(), unused, PLAN), *[unused] * 6)
         with pytest.raises(MigrateError) as caught:
             session.resolve(row, "done")
     assert isinstance(caught.value, Usage)

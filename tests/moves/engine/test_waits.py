@@ -10,19 +10,19 @@ import pytest
 
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
-from portkey_migrate.moves.engine.hooks import Hooks
-from portkey_migrate.moves.engine.transition_runner import TransitionRunner
+from portkey_migrate.moves.engine.run import Hooks, Run
+from portkey_migrate.moves.engine.sender import Sender
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL, repeat_until_final
 from tests.support.fake_clock import FakeClock
 
 
-def runner(reported: list[str], flushed: list[float]) -> TransitionRunner:
+def runner(reported: list[str], flushed: list[float]) -> Run:
     clock = FakeClock(tick=0.004)
     context: Any = SimpleNamespace(clock=clock, refresh=lambda: None, systems={})
     journal = SimpleNamespace(flush=lambda: flushed.append(clock.at))
     unused: Any = None
     transition: Any = SimpleNamespace(subject="app/a")
-    return TransitionRunner(transition, context, journal, unused, lambda event: reported.append(str(event["waits_for"])), Hooks())  # type: ignore[arg-type] # only `flush` of the journal is used
+    return Run(transition, context, journal, unused, lambda event: reported.append(str(event["waits_for"])), Hooks())  # type: ignore[arg-type] # only `flush` of the journal is used
 
 
 def after_reads(reads: int, result: Callable[[], CheckResult]) -> Callable[[], CheckResult]:
@@ -41,7 +41,7 @@ def test_results_are_committed_before_a_wait() -> None:
     reported: list[str] = []
     flushed: list[float] = []
     row: Any = SimpleNamespace(name="scale")
-    runner(reported, flushed)._wait_for(row, after_reads(1, lambda: not_yet("no", waits_for="Pods to end")), 60.0)
+    runner(reported, flushed).wait_for(row, after_reads(1, lambda: not_yet("no", waits_for="Pods to end")), 60.0)
     assert flushed
     assert flushed[0] < 0.1
 
@@ -51,7 +51,7 @@ def test_new_reason_to_wait_is_reported_at_once() -> None:
     reported: list[str] = []
     reasons = iter(["Pods to end", "Pods to end", "Pods to end", "the volume to be detached"])
     row: Any = SimpleNamespace(name="quiet")
-    runner(reported, [])._wait_for(row, after_reads(4, lambda: not_yet("no", waits_for=next(reasons))), 60.0)
+    runner(reported, []).wait_for(row, after_reads(4, lambda: not_yet("no", waits_for=next(reasons))), 60.0)
     assert reported == ["Pods to end", "the volume to be detached"]
 
 
@@ -83,5 +83,5 @@ def test_single_lost_reply_costs_no_downtime(monkeypatch: pytest.MonkeyPatch, lo
     read = after_reads(lost, fails)
     row: Any = SimpleNamespace(attempt=0, reply="", change=None, name="scale")
     step: Any = SimpleNamespace(ref=lambda _: None, observe=lambda *_, **__: SimpleNamespace(deleting=False, result=read()))
-    runner([], [])._read_object(row, step, 60.0)
+    Sender(runner([], []), None)._read_object(row, step, 60.0)
     assert [seconds for seconds in slept if seconds] == waited

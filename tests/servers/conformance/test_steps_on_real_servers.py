@@ -31,8 +31,9 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import NewRow, Row, Transition
 from portkey_migrate.journal.writer import Journal
-from portkey_migrate.moves.engine.hooks import Hooks
-from portkey_migrate.moves.engine.transition_runner import TransitionRunner, _batch_of
+from portkey_migrate.moves.engine.batches import _batch_of
+from portkey_migrate.moves.engine.run import Hooks, Run
+from portkey_migrate.moves.engine.transition_runner import TransitionRunner
 from portkey_migrate.moves.inventory import read_inventory
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.recipes import stop_and_start
@@ -168,12 +169,12 @@ class EngineRun:
         for number, row in enumerate(rows := self.journal.rows(move.id)):
             before(row)
             stops: Iterator[bool] = iter([False, True])
-            runner = TransitionRunner(move, self.context(move), self.journal, prompts, lambda _: None, Hooks(partial(next, stops)))
+            runner = TransitionRunner(Run(move, self.context(move), self.journal, prompts, lambda _: None, Hooks(partial(next, stops))))
             if number + 1 < len(rows):
                 with pytest.raises(Interrupted, match=f"stopped before {rows[number + 1].name}"):
-                    runner.run()
+                    runner.run_rows()
             else:
-                runner.run()
+                runner.run_rows()
             done = self.journal.row(move.id, row.n)
             assert done.done_at is not None
             assert done.result is not None

@@ -88,5 +88,5 @@ def test_nothing_can_be_changed(api: Api) -> None:
     kube = exported(api)
     with pytest.raises(Unreachable, match="K3s has ended") as refused:
         kube.send(Change(SECRET, {}, None), Observation(MINE), "1.1#1")
-    assert "migrate rollback all" in refused.value.hint
+    assert refused.value.hint.command == "migrate rollback all"
     assert api.requests == []

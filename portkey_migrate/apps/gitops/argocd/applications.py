@@ -9,6 +9,7 @@ from typing import Any
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.core.cluster.names import AUTOMATED
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, Ref, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
@@ -106,7 +107,7 @@ def _condition(application: Object, *types: str) -> str:
 
 def _failure(application: Object, message: str) -> CheckResult:
     name = application["metadata"]["name"]
-    fix = f"correct that, and then on Talos: argocd app get {shell_word(name)} --hard-refresh"
+    fix = Fix("correct that, and then on Talos", f"argocd app get {shell_word(name)} --hard-refresh")
     return block(f"Argo CD on Talos says of Application {name}: {words_of(message)}", fix, cluster="target")
 
 

@@ -11,6 +11,7 @@ from portkey_migrate.apps.platform.shared_deployers import resource_name, waitin
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.steps import inventory_of
@@ -18,8 +19,8 @@ from portkey_migrate.core.text import listed, shell_word
 
 _PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause within 20 to 40 ms (facts/argo-cd#changes-to-generated-applications)
 TOLERATED = frozenset({"/spec/syncPolicy", "/spec/syncPolicy/automated"})
-_COMMIT = "commit to the ApplicationSet: spec: {ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]}"
-_FOR_PARENT = (
+_COMMIT = FileEdit("commit to the ApplicationSet", "spec: {ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]}")
+_FOR_PARENT = file_lines(
     "ignoreDifferences: [{group: argoproj.io, kind: Application, jsonPointers: [/spec/syncPolicy/automated]}]",
     f"syncPolicy: {{syncOptions: [{RESPECT_IGNORED}]}}",
 )
@@ -96,13 +97,13 @@ def target_gitops_is_paused(context: Context) -> CheckResult:
     values = {"threshold": "off", "cluster": "target"}
     for name, application in _applications(context, "target").items():
         if application is None:
-            fix = f"commit {name} to the target's allow-list, with automated sync off"
+            fix: Fix = FileEdit(f"commit {name} to the target's allow-list, with automated sync off")
             if COPY_APPLICATIONS in context.plan.tasks:
                 verbs = ("rollback", "advance") if context.migration.reached(f"task/{COPY_APPLICATIONS}", "done") else ("advance",)
-                fix = " && ".join(f"migrate {verb} task {COPY_APPLICATIONS}" for verb in verbs)
+                fix = Fix(to_copy=" && ".join(f"migrate {verb} task {COPY_APPLICATIONS}" for verb in verbs))
             return block(f"Application {name} is not on the target", fix, cluster="target")
         if is_automated(application):
-            fix = "commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated"
+            fix = FileEdit("commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated")
             return block(f"automated sync of Application {name} is on", fix, value=value_at(application, AUTOMATED), **values)
         has_begun = context.migration.reached(context.subject, "prepared")  # then only the commit refuses a restore
         if not (result := (None if has_begun else _restore_by(application)) or rendering_of(application)).passes:
@@ -193,10 +194,11 @@ def _differences(context: Context, name: str, application: Mapping[str, Any]) ->
     foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
     values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
     if foreign:
-        return block(f"Argo CD would change {', '.join(foreign)}", f"argocd app diff {shell_word(name)}, then commit the wanted values", **values)
+        remedy = Fix(to_copy=f"argocd app diff {shell_word(name)}, then commit the wanted values")
+        return block(f"Argo CD would change {', '.join(foreign)}", remedy, **values)
     if waiting:
-        fix = "commit the other apps. If these objects do not move, take them out of Git and turn on automatic sync"
+        fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git and turn on automatic sync")
         return warn(f"automatic sync of Application {name} stays off on Talos, because it also deploys {listed(waiting)}", fix, **values)
     if created:
-        return warn(f"Argo CD will also create {listed(created)}", f"argocd app diff {shell_word(name)}", **values)
+        return warn(f"Argo CD will also create {listed(created)}", Fix(to_copy=f"argocd app diff {shell_word(name)}"), **values)
     return ok(f"Application {name} is {value_at(application, 'status.sync.status')}; no other object differs", **values)

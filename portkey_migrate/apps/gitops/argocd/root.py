@@ -12,6 +12,7 @@ from portkey_migrate.apps.gitops.folder import MARKER_FILE, ROOT
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import CommitOfTalosFolder, Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
@@ -72,12 +73,13 @@ class ReleaseRootApplication(_RootStep):
 def folder_is_applied(context: Context) -> CheckResult:
     root = context.get(context.application("target", ROOT)).object
     if root is None or value_at(root, _DIRECTORY):
-        return block("Talos does not follow its folder in Git", "migrate advance task git-takes-over", cluster="target")
+        return block("Talos does not follow its folder in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
     if not (result := progress_of(root)).passes:
         return result
     names = [entry["name"] for entry in in_git(root, "Application")]
     if ROOT not in names:
-        return not_yet(f"{ROOT} does not deploy itself", context.application("target", ""), "Argo CD", cluster="target").changed(fix=_COMMIT)
+        fix = CommitOfTalosFolder(_COMMIT)
+        return not_yet(f"{ROOT} does not deploy itself", context.application("target", ""), "Argo CD", cluster="target").changed(fix=fix)
     applications = filter(None, (context.get(context.application("target", name)).object for name in names))
     result = first_problem((progress_of(found) if is_automated(found) else rendering_of(found) for found in applications), none=result)
     return ok(f"{ROOT} and all that it deploys come from Git", cluster="target") if result.passes else result
@@ -89,11 +91,11 @@ def has_let_go(context: Context) -> CheckResult:
         root = context.get(context.application("target", ROOT)).object
         if not value_at(root, _DIRECTORY) and any(entry["name"] == name for entry in in_git(root, "Application")):
             what = f"{ROOT} still deploys Application {name} from Git, which could start the app on both clusters"
-            fix = f"{_COMMIT}, and then on Talos: argocd app get {ROOT} --refresh"
+            fix = CommitOfTalosFolder(f"{_COMMIT}, and then on Talos", f"argocd app get {ROOT} --refresh")
             return not_yet(what, context.application("target", ""), "your commit", cluster="target").changed(fix=fix)
         if is_automated(context.get(context.application("target", name)).object):
             what = f"Application {name} on Talos syncs automatically, so the app would run on both clusters"
-            return block(what, f"on Talos: argocd app set {shell_word(name)} --sync-policy none", cluster="target")
+            return block(what, Fix("on Talos", f"argocd app set {shell_word(name)} --sync-policy none"), cluster="target")
     return ok("Argo CD on Talos would not create the app again", cluster="target")
 
 

@@ -24,12 +24,13 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
 from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import AppInventory, Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.systems.kube import kube_of
 
 _CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")
@@ -57,7 +58,7 @@ def flux_stays_paused(context: Context) -> CheckResult:
                 return block(f"{kind} {short} on the {side} is not suspended any more", value=value_at(found, SUSPEND), threshold=True, cluster=side)
             if step is not None and step.before is not None and step.before[SUSPEND] is False:
                 # Without the line in Git, the field does not exist.
-                fix = f"commit: remove `suspend: false` from {kind} {short}"
+                fix = FileEdit(f"commit: remove `suspend: false` from {kind} {short}")
                 return block(f"Git sets `suspend: false` for {kind} {short}, so Flux would resume it", fix, cluster=side)
     return ok(f"{', '.join(names)} stay suspended" if names else "Flux does not deploy the app", cluster="both")
 
@@ -127,7 +128,8 @@ def flux_can_resume(context: Context) -> CheckResult:
         kind, namespace, short = name.split("/")
         found = context.get(Ref("target", kind, namespace, short)).object
         if value_at(found, SUSPEND) and not value_at(found, MADE_BY_FIELD):
-            return block(f"Git suspends {kind} {short} on the target", f"commit: remove `suspend: true` from {kind} {short}", cluster="target")
+            remedy = FileEdit(f"commit: remove `suspend: true` from {kind} {short}")
+            return block(f"Git suspends {kind} {short} on the target", remedy, cluster="target")
     if not (needs := _needs_are_met(context)).passes:
         return needs
     changed: list[str] = []
@@ -144,7 +146,9 @@ def flux_can_resume(context: Context) -> CheckResult:
         return block(f"Flux would change {', '.join(changed)}", fix, **values)
     notes = list(_consequences(context, copied))
     if changed_on_both:
-        notes.append((f"both clusters have changed {listed(changed_on_both)}, and Flux applies what is in Git", "commit any change by hand first"))
+        notes.append(
+            (f"both clusters have changed {listed(changed_on_both)}, and Flux applies what is in Git", FileEdit("commit any change by hand first"))
+        )
     if notes:
         return warn("; ".join(what for what, _ in notes), [fix for _, fix in notes], **values)
     return ok("no object differs from the one that was copied", **values)
@@ -169,32 +173,31 @@ def _without_digests(content: Fields) -> Fields:
     }
 
 
-def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str, str]]:
+def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str, Fix]]:
     """What Flux does or leaves undone on the target after this commit, each with what the operator can do."""
     inventory = inventory_of(context)
     for name in inventory.deployed_by:
         kind, namespace, short = name.split("/")
         if name not in copied and not context.exists(Ref("target", kind, namespace, short + PARENT_SUFFIX)):
-            yield f"{kind} {short} deploys other Kustomizations, so the app follows Git only with Talos' own folder", "migrate git"
+            yield f"{kind} {short} deploys other Kustomizations, so the app follows Git only with Talos' own folder", Fix(to_copy="migrate git")
         elif waiting := waiting_for(context, Ref("target", kind, namespace, short), f"resume-flux:target/{kind}/{short}"):
-            fix = (
-                f"commit the other apps. If these objects do not move, take them out of Git, then: flux resume {kind.lower()} -n {namespace} {short}"
-            )
+            resume = shell_line(["flux", "resume", kind.lower(), "-n", namespace, short])
+            fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git, then", resume)
             yield f"{kind} {short} stays suspended on Talos, because it also deploys {listed(waiting)}", fix
         elif restarted := _pinned_workloads_of_others(context, name):
             yield (
                 f"Flux restarts {listed(restarted)} once, to give their images the tags in Git",
-                "commit this app at a time at which they may restart",
+                FileEdit("commit this app at a time at which they may restart"),
             )
     for member in inventory.members if copied and (inventory.volumes or inventory.shares) else ():
         if member.kind == "Deployment" and member.tagged_images and updates_side_by_side(context.get(member.ref("target")).object):
             what = f"Deployment {member.name} has a rolling update, so two Pods use its volume for a moment when Flux restarts it"
-            yield what, "if the app does not allow that, first commit for it: strategy: {type: Recreate}"
+            yield what, Fix("if the app does not allow that, first commit for it", "strategy: {type: Recreate}")
     for backup in inventory.backups:
         if (found := context.get(Ref("target", "ReplicationSource", *backup.split("/"))).object) and deployer_of(found, RELEASE):
             continue  # `backups-can-continue` has said what its chart does
-        fix = "after K3s has ended, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it"
-        yield f"Flux does not update ReplicationSource {backup}, because Git names the repository of K3s", fix
+        later = Fix("after K3s has ended, remove the annotation kustomize.toolkit.fluxcd.io/reconcile from it")
+        yield f"Flux does not update ReplicationSource {backup}, because Git names the repository of K3s", later
 
 
 def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:

@@ -8,6 +8,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.deployers import kustomization_contents
 from portkey_migrate.apps.assignment.objects import Object, labels_of
 from portkey_migrate.core.cluster.conditions import condition_of
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, kind_name
@@ -99,6 +100,6 @@ def progress_of(manifest: Object, outdated: Iterable[str] = ()) -> CheckResult:
         return ok(message or "is ready", cluster="target")
     if is_current and ready.get("status") == "False" and not any(words in message for words in (*_PASSING, *outdated)):
         subject = ["source", kind.removesuffix("Repository").replace("HelmChart", "chart").lower()] if is_source(key) else [kind.lower()]
-        fix = f"correct that, and then on Talos: {shell_line(['flux', 'reconcile', *subject, '-n', key.namespace, key.name])}"
+        fix = Fix("correct that, and then on Talos", shell_line(["flux", "reconcile", *subject, "-n", key.namespace, key.name]))
         return block(f"Flux says of {kind} {key.name}: {message}", fix, cluster="target")
     return not_yet(f"{kind} {key.name}: {message or 'Flux has not answered yet'}", watch, "Flux to apply it", cluster="target")

@@ -18,6 +18,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import CommitOfTalosFolder, Fix
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -128,13 +129,14 @@ def takeover_items(objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]
 def folder_is_applied(on_talos: ClusterObjects) -> CheckResult:
     root = next((manifest for manifest in on_talos.list(KUSTOMIZATION) if manifest["metadata"]["name"] == ROOT), None)
     if root is None or value_at(root, _PATCHES) == _ONLY_THE_MARKER:
-        return block("Talos does not follow its folder in Git", "migrate advance task git-takes-over", cluster="target")
+        return block("Talos does not follow its folder in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
     if value_at(root, "status.lastHandledReconcileAt") != value_at(root, _REQUESTED):
         return not_yet(f"Kustomization {ROOT} has not run yet", Ref("target", KUSTOMIZATION, "", ""), "Flux to apply it", cluster="target")
     if not (result := progress_of(root)).passes:
         return result
     if ObjectKey.of(root) not in applied_by(root):
-        return block(f"the folder in Git lacks Kustomization {ROOT}", "run `migrate git`, then commit and push what it writes", cluster="target")
+        fix = CommitOfTalosFolder("run `migrate git`, then commit and push what it writes")
+        return block(f"the folder in Git lacks Kustomization {ROOT}", fix, cluster="target")
     return _are_ready([manifest for key in applied_by(root) if key.kind in (KUSTOMIZATION, RELEASE) and (manifest := on_talos.get(key))])
 
 
@@ -168,11 +170,11 @@ def has_let_go(context: Context) -> CheckResult:
         if held and value_at(manifest, _PATCHES) != _ONLY_THE_MARKER:
             suspend = shell_line(["flux", "suspend", "kustomization", "-n", holder.namespace, holder.name])
             fix = (
-                "run `migrate git`, commit and push what it writes, and let Flux fetch that"
+                CommitOfTalosFolder("run `migrate git`, commit and push what it writes, and let Flux fetch that")
                 if holder.name == ROOT
                 else "take that out of Talos' folder in Git"
                 if own.intersection(applied_by(manifest)) and holder not in own
-                else f"on Talos: {suspend}"
+                else Fix("on Talos", suspend)
             )
             what = f"Kustomization {holder.name} on Talos would create {listed(held)} again, and the app would run on both clusters"
             return not_yet(what, Ref("target", KUSTOMIZATION, "", ""), "your commit", cluster="target").changed(fix=fix)

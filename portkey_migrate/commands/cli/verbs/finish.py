@@ -18,6 +18,6 @@ def command(dry_run: bool, shared: run_command.SharedOptions) -> int:  # noqa: F
     """
     if not dry_run:
         return run_command.run("finish", shared, None, lambda opened: opened.finish(printing.notice))
-    with shared.view() as viewer:
+    with shared.view(finishes=True) as viewer:
         printing.result(viewer.ending(shared.state_folder), shared.output)
     return 0

@@ -36,7 +36,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
         for refusal in filter(None, rules.values()):
             LabHints(shared.state_folder, viewer.connections).add_to_error(refusal)
     run_command.warn_unverified(shared.state_folder)
-    down = journal_status.down_apps(shared.home, shared.state)
+    down = list(journal_status.down_apps(shared.home, shared.state).values())
     page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target, rules)
     printing.result(page, shared.output)
     if page.blocked_by:

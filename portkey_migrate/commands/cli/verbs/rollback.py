@@ -25,7 +25,7 @@ from portkey_migrate.core.errors import Usage
 @click.option("--talos-is-off", is_flag=True, help="State that Talos, or the machine of the app, is switched off. Nothing is copied back.")
 @click.option("--from-snapshots", is_flag=True, help="With `all`, as the last resort: stop all VMs, and restore those of K3s from their snapshots.")
 @options.of_a_change(events=True)
-def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapshots: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
+def command(subject: tuple[str, ...], to: str | None, dry_run: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Rolls back an app, a node, a task or a phase; `all` rolls back everything.
 
     An app returns to `prepared`: it runs on K3s, and stays on Talos without Pods. `--to planned` also deletes what was created on Talos.
@@ -33,7 +33,7 @@ def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapsh
     wanted = subjects.parse(subject, everything=True)
     if wanted is None:
         raise Usage("rollback needs a subject", hint="migrate rollback --help")
-    if from_snapshots and (wanted != "all" or to or dry_run or shared.without_copy or shared.overwrite):
+    if shared.from_snapshots and (wanted != "all" or to or dry_run or shared.without_copy or shared.overwrite):
         why = "it restores all VMs of K3s together, and says what that loses before it asks"
         raise Usage("--from-snapshots needs `all`, and takes no other option of a rollback", why=why, hint="migrate rollback all --from-snapshots")
     run_command.known_subject(shared, wanted, rolls_back=True)
@@ -41,5 +41,5 @@ def command(subject: tuple[str, ...], to: str | None, dry_run: bool, from_snapsh
         printing.result(RollbackRunbooks.read(shared.state_folder, wanted, None if os.environ.get("PORTKEY_MIGRATE_LAB") else "real"), shared.output)
         return 0
     return run_command.run(
-        "rollback", shared, wanted, lambda session: session.restore_from_snapshots() if from_snapshots else session.rollback(wanted, to)
+        "rollback", shared, wanted, lambda session: session.restore_from_snapshots() if shared.from_snapshots else session.rollback(wanted, to)
     )

@@ -11,6 +11,7 @@ import click
 from portkey_migrate.commands.cli import completion, options, paths, printing, progress_output, run_command
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import Side
 
 _SIDES: dict[str, Side] = {"k3s": "source", "talos": "target"}
@@ -50,7 +51,9 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
     connections = environment(shared.options(), shared.plan())
     has_journal = Journal.exists(shared.state_folder, connections.name)
     if file is not None and not has_journal:
-        raise Usage(f"{shared.state_folder} has no journal", why="the first move creates it", hint="migrate state backup (sets the passphrase)")
+        raise Usage(
+            f"{shared.state_folder} has no journal", why="the first move creates it", hint=Hint("migrate state backup", "sets the passphrase")
+        )
     passphrase, lines = backups.set_up(connections, passphrase_from, _asker(shared), file, shared.state_folder, replaces=new_passphrase)
     connections.close()
     later = "The clusters get a copy when a move begins."

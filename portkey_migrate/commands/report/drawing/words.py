@@ -89,8 +89,3 @@ def not_planned(subject: str) -> str:
 def untrusted(why: str) -> str:
     """The first sentence about a journal that no command acts on; "" for one that is trusted."""
     return f"Do not rely on this journal: {why}. No command acts on it." if why else ""
-
-
-def commands(hint: str) -> list[str]:
-    """The commands of a hint, which are separated by line breaks or ` | `."""
-    return [command.strip() for line in hint.split("\n") for command in line.split(" | ") if command.strip()]

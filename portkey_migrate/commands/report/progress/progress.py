@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime, tzinfo
-from typing import Any
+from typing import TypeVar, cast
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Line, Lines, complete, shown
+from portkey_migrate.core import events
+from portkey_migrate.core.events import Event
 from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration
 
+_Event = TypeVar("_Event", bound=Event)
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 #: A wait is shown after this number of seconds. Most waits are shorter.
 FIRST_WAIT = 2.0
@@ -34,25 +37,30 @@ class Progress:
         self._runbooks_named = False
         self._limit = 0.0  # of the current outage
 
-    def lines(self, event: Mapping[str, Any]) -> list[str]:
+    def lines(self, event: Event) -> list[str]:
         """The lines to print for one event; none if there is nothing new."""
         say = getattr(self, f"_on_{event.get('event', '')}", None)
         if say is None:
             return []
         event = escaped(event)
         self._limit = float(event.get("budget") or self._limit)  # also if an earlier command has begun the outage
-        if event.get("guard") and event.get("verdict") == "ok":
-            self._passed.append((str(event.get("subject") or ""), str(event["name"])))
-            return []
-        is_repeated = self._is_repeated_warning(event)
-        if event.get("guard") and (is_repeated or (event.get("verdict") == "skip" and not self._wide)):
-            return []
-        if not self._wide and event["event"] == "step" and event.get("verdict") == "skip" and _SHARED.match(event["name"]):
-            return []
-        if not self._wide and event["event"] == "step" and event.get("verdict") == "ok" and _STAND_IN.match(event["name"]):
+        if event["event"] == "step" or event["event"] == "check":
+            if self._is_repeated_warning(event):
+                return [] if event.get("guard") else self._with_subject({**event, "why": "as above"}, say)
+            if self._holds_back(event):
+                return []
+        return self._with_subject(event, say)
+
+    def _holds_back(self, event: events.Result) -> bool:
+        """Whether a result gets no line of its own. Those that have passed are counted."""
+        verdict, is_guard, is_short_step = event["verdict"], event.get("guard", False), event["event"] == "step" and not self._wide
+        if is_guard and verdict == "ok":
+            self._passed.append((event["subject"], event["name"]))
+            return True
+        if is_short_step and verdict == "ok" and _STAND_IN.match(event["name"]):
             self._stand_ins += 1
-            return []
-        return self._with_subject({**event, "why": "as above"} if is_repeated else event, say)
+            return True
+        return verdict == "skip" and ((is_guard and not self._wide) or (is_short_step and bool(_SHARED.match(event["name"]))))
 
     def before_question(self) -> list[str]:
         """The lines that count checks and steps. They are held back until another line follows."""
@@ -61,11 +69,11 @@ class Progress:
         self._passed, self._stand_ins = [], 0
         return lines
 
-    def wait(self, event: Mapping[str, Any]) -> list[str]:
+    def wait(self, event: events.Wait) -> list[str]:
         """The current state of a wait, for a terminal that updates one line; none while the wait is too short to show."""
         return [_wait(escaped(event))] if float(event.get("for") or 0.0) >= FIRST_WAIT else []
 
-    def _is_repeated_warning(self, event: Mapping[str, Any]) -> bool:
+    def _is_repeated_warning(self, event: events.Result) -> bool:
         if event["event"] != "check" or event.get("verdict") != "warn":
             return False
         warning = str(event.get("subject")), str(event.get("why"))
@@ -73,7 +81,7 @@ class Progress:
         self._warnings.add(warning)
         return is_known
 
-    def _with_subject(self, event: Mapping[str, Any], say: Callable[[Mapping[str, Any]], list[str]]) -> list[str]:
+    def _with_subject(self, event: Event, say: Callable[[Event], list[str]]) -> list[str]:
         subject = str(event.get("subject") or "")
         head = [f"{subject}"] if subject and subject != self._subject and event["event"] != "begin" else []
         lines = say(event)
@@ -84,7 +92,7 @@ class Progress:
             head, lines = lines[:1], lines[1:]
         return [*head, *self.before_question(), *lines]
 
-    def _on_begin(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_begin(self, event: events.Begin) -> list[str]:
         back = event.get("direction") == "back"
         if event["subject"].startswith(TASK_PREFIX):
             return [f"{tried_app(event['subject'])}   {'removal of its trial' if back else 'trial'}"]
@@ -100,17 +108,11 @@ class Progress:
             lines.append(f"  To roll back: migrate rollback {words.arguments(event['subject'])}")
         return lines
 
-    def _on_step(self, event: Mapping[str, Any]) -> list[str]:
-        verdict = str(event.get("verdict", "ok"))
-        name = str(event.get("name", ""))
+    def _on_step(self, event: events.Result) -> list[str]:
+        verdict, name, why, attempt = event["verdict"], event["name"], event["why"], event.get("attempt", 0)
         self._waiting.discard(name)
-        took = event.get("took")
-        attempt = event.get("attempt") or 0
-        again = f"   attempt {attempt}" if isinstance(attempt, int) and attempt > 1 else ""
-        seconds = duration(float(took)) if isinstance(took, int | float) else ""
-        why = str(event.get("why") or "")
-        word = "" if verdict == "ok" else f"{verdict}: "
-        line = f"  {_SYMBOLS.get(verdict, '·')} {name:<42} {seconds:>7}{again}" + (f"   {word}{why}" if why or word else "")
+        again, word = f"   attempt {attempt}" if attempt > 1 else "", "" if verdict == "ok" else f"{verdict}: "
+        line = f"  {_SYMBOLS[verdict]} {name:<42} {duration(float(event['took'])):>7}{again}" + (f"   {word}{why}" if why or word else "")
         return [line + self._after_resume(name, attempt) + _down(event)]
 
     _on_check = _on_step
@@ -122,14 +124,14 @@ class Progress:
             return ""
         return "   already applied, not repeated" if attempt == before else "   was not applied, applied now"
 
-    def _on_wait(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_wait(self, event: events.Wait) -> list[str]:
         name = str(event.get("name", ""))
         if name in self._waiting or float(event.get("for") or 0.0) < FIRST_WAIT:
             return []
         self._waiting.add(name)
         return [_wait(event)]
 
-    def _on_resumed(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_resumed(self, event: events.Resumed) -> list[str]:
         """Where the last run ended."""
         line = f"  Continuing {event['subject']} {event['leaves']} -> {event['reaches']}, last run by {event.get('who') or 'unknown operator'}"
         line += f", at step {event['step']} of {event['of']}"
@@ -141,43 +143,43 @@ class Progress:
         result = "accepted, result not confirmed yet" if reply == "ok" else "refused or failed" if reply.startswith("refused") else "no reply"
         return [f"{line} ({event['name']}), sent {words.clock(sent, sent, self._tz)}, {result}. Checking the result."]
 
-    def _on_state(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_state(self, event: events.State) -> list[str]:
         return [] if event["subject"].startswith(TASK_PREFIX) else [f"{event['subject']} is {event['state']}"]
 
-    def _on_down(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_down(self, event: events.Down) -> list[str]:
         since = event.get("since")
         if isinstance(since, datetime):
             return [f"  ▌ {event['subject']} went down at {words.clock(since, since, self._tz)}"]
         return [f"  ▌ {event['subject']} is down"]
 
-    def _on_up(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_up(self, event: events.Up) -> list[str]:
         seconds = event.get("for", event.get("seconds"))
         if not isinstance(seconds, int | float):
             return ["  ▏ Up again."]
         waited = [f"  ▏ {words.waited(seconds, event['wait'])}."] if event.get("wait") else []
         return [f"  ▏ Was down {words.outage(float(seconds), self._limit)}. Up again.", *waited]
 
-    def _on_method(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_method(self, event: events.ChangedMethod) -> list[str]:
         return [f"  ! {words.changed_method(event['subject'], event['in_plan'], event['recorded'])}"]
 
-    def _on_upgraded(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_upgraded(self, event: events.Upgraded) -> list[str]:
         return [f"  The journal was upgraded to format {event['format']}. A copy of the old file:", f"    {event['copy']}"]
 
-    def _on_commands(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_commands(self, event: events.NewCommands) -> list[str]:
         """New commands of the plan. They are shown completely, because the operator confirms each of them."""
         return ["  New commands in the plan:", *(f"    {complete(line)}" for line in event["commands"])]
 
-    def _on_output(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_output(self, event: events.FailedProgram) -> list[str]:
         """The last lines of a command that has failed."""
         return [f"  Last output of {event['name']} (complete: {event['file']}):", *(f"    {shown(line)}" for line in event["lines"])]
 
-    def _on_note(self, event: Mapping[str, Any]) -> list[str]:
+    def _on_note(self, event: events.Note) -> list[str]:
         return [f"  {event['text']}"]
 
 
-def escaped(event: Mapping[str, Any]) -> dict[str, Any]:
+def escaped(event: _Event) -> _Event:
     """Escapes text from outside, so that every mark in a line comes from `migrate`."""
-    return {key: shown(value) if isinstance(value, str) else value for key, value in event.items()}
+    return cast("_Event", {key: shown(value) if isinstance(value, str) else value for key, value in event.items()})
 
 
 def _has_runbook(subject: str) -> bool:
@@ -194,13 +196,13 @@ def _passed(checks: Sequence[tuple[str, str]], *, with_names: bool) -> str:
     return f"  ✔ {count(len(checks), 'check')} passed{of}" + (f": {', '.join(names)}" if with_names else "")
 
 
-def _wait(event: Mapping[str, Any]) -> str:
+def _wait(event: events.Wait) -> str:
     reason = f"waiting for {event['waits_for']}" if event.get("waits_for") else "waiting"
     seconds = duration(int(float(event.get("for") or 0.0)))
     return f"  ◐ {event.get('name', '')!s:<42} {seconds:>7}   {reason}: {event.get('why') or 'no reply yet'}{_down(event)}"
 
 
-def _down(event: Mapping[str, Any]) -> str:
+def _down(event: Event) -> str:
     """`   ▌ down 14s (limit 3m)`, on every line of an outage."""
     seconds = event.get("down")
     if not isinstance(seconds, int | float) or isinstance(seconds, bool):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, tzinfo
-from typing import Any
+from typing import Any, cast
 
 from rich.cells import cell_len
 
@@ -16,6 +16,8 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import shown
 from portkey_migrate.commands.report.progress.activities import Activity, activity_of
 from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, Progress, escaped
+from portkey_migrate.core import events
+from portkey_migrate.core.events import Event
 from portkey_migrate.core.items import Check, Confirm, Question
 from portkey_migrate.core.model.trials import TASK_PREFIX
 from portkey_migrate.core.text import count, duration, listed
@@ -34,6 +36,7 @@ class _Subject:
     row: Activity = field(default_factory=Activity)  # of the row that runs
     is_running: bool = False
     asks: bool = False
+    was_declined: bool = False  # the operator has said no to the latest question
     changes: bool = False  # the row is a step
     wait: Mapping[str, Any] = field(default_factory=dict)  # the latest event of the row's wait
     passed: int = 0  # checks before its first line
@@ -54,11 +57,11 @@ class ShortProgress:
         self._warned: dict[str, list[str]] = {}  # by message: the subjects that it is about
         self._unreported: dict[str, list[str]] = {}  # by the check whose warning was shown for another subject
 
-    def lines(self, event: Mapping[str, Any]) -> list[str]:
+    def lines(self, event: Event) -> list[str]:
         """The lines that stay; none if there is nothing new."""
         say = getattr(self, f"_on_{event['event']}", None)
-        if say is None:
-            return self._notes.lines({**event, "subject": ""})
+        if say is None or event["event"] == "note" or event["event"] == "commands" or event["event"] == "upgraded":
+            return self._notes.lines(cast("Event", {**event, "subject": ""}))
         event = escaped(event)
         subject = self._subjects.setdefault(event["subject"], _Subject(event["subject"].removeprefix(TASK_PREFIX).rpartition("/")[2]))
         if "since" in event:
@@ -84,18 +87,18 @@ class ShortProgress:
 
     # ---- events ----
 
-    def _on_begin(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_begin(self, subject: _Subject, event: events.Begin) -> list[str]:
         lines = self._unfinished(subject)
         if not event.get("automatic"):
             return lines
-        if event["why"].endswith(": the answer was no"):
+        if subject.was_declined:
             return [*lines, f"· {subject.name}  Undoing the steps before the question"]
         return [*lines, f"! {subject.name}  Automatic rollback. Reason: {event['why']}"]
 
-    def _on_resumed(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_resumed(self, subject: _Subject, event: events.Resumed) -> list[str]:
         return [f"· {subject.name}  Continuing where {event.get('who') or 'the last command'} has stopped"]
 
-    def _on_row(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_row(self, subject: _Subject, event: events.RowBegins) -> list[str]:
         item, activity, back = event["item"], activity_of(event["item"]), event.get("direction") == "back"
         if back != subject.is_going_back:
             subject.is_going_back, subject.titles = back, set()
@@ -107,13 +110,13 @@ class ShortProgress:
         subject.row, subject.wait, subject.is_running = activity, {}, not subject.asks
         return [*lines, *(self._passed(subject) if activity.title else [])]
 
-    def _on_wait(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_wait(self, subject: _Subject, event: events.Wait) -> list[str]:
         subject.wait = event
         return []
 
-    def _on_step(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_step(self, subject: _Subject, event: events.Result) -> list[str]:
         if subject.asks:  # an answer takes no time of the move, and a no is reported by the rollback or the error
-            subject.asks = False
+            subject.asks, subject.was_declined = False, event["verdict"] == "block"
             return []
         verdict, message = event["verdict"], event.get("why") or ""
         subject.seconds += float(event.get("took") or 0.0)
@@ -133,17 +136,17 @@ class ShortProgress:
 
     _on_check = _on_step
 
-    def _on_state(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_state(self, subject: _Subject, event: events.State) -> list[str]:
         """The result of the command names the state."""
         subject.is_running, subject.changes, subject.row = False, False, Activity()
         return [*self._finished(subject), *self._passed(subject)]
 
-    def _on_down(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_down(self, subject: _Subject, event: events.Down) -> list[str]:
         since = event.get("since")
         when = f"went down at {words.clock(since, since, self._tz)}" if isinstance(since, datetime) else "is down"
         return [*self._before_this_row(subject), f"▌ {subject.name}  {when}"]
 
-    def _on_up(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _on_up(self, subject: _Subject, event: events.Up) -> list[str]:
         subject.down = ""
         seconds, wait = float(event["for"]), event.get("wait")
         lines = [f"is up again after {words.outage(seconds, subject.limit)}"]
@@ -155,7 +158,7 @@ class ShortProgress:
 
     # ---- lines ----
 
-    def _warning(self, subject: _Subject, event: Mapping[str, Any]) -> list[str]:
+    def _warning(self, subject: _Subject, event: events.Result) -> list[str]:
         message = event["why"] if event["event"] == "check" else f"{subject.row.title or event['name']}: {event['why']}"
         warned = self._warned.setdefault(message, [])
         if subject.name in warned:

@@ -7,10 +7,10 @@ from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.core.model.effects import DONE_ON_LOST_COMPUTER
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FREE_K3S_DISKS, NOWHERE, STOPPED_NODE
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.stored_texts import is_inferred
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
@@ -104,7 +104,7 @@ def effect(row: Any) -> str:
 
 def is_restored(row: Any) -> bool:
     """Whether a restore has recorded the result of a row, so that its true time is earlier and unknown."""
-    return row.result is not None and row.result.message == DONE_ON_LOST_COMPUTER
+    return row.result is not None and is_inferred(row.result.message)
 
 
 def switch_unconfirmed(moving: OpenTransition | None) -> bool:

@@ -12,6 +12,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.status.serving import RollbackEnd
 from portkey_migrate.core import soaks
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model.trials import TrialResult
 from portkey_migrate.core.text import count
 
@@ -42,7 +43,7 @@ class SubjectStatus(NamedTuple):
     budget: float = 0.0
     waits_for_talos: bool = False  # it has stopped like all others, until all machines run Talos
     facts: tuple[tuple[str, str], ...] = ()  # (topic, text) about its data
-    fixes: tuple[str, ...] = ()  # lines to commit or to type after a refusal, prose is folded, commands are not
+    fixes: tuple[Fix, ...] = ()  # lines to commit or to type after a refusal, prose is folded, commands are not
     prepared: bool = False  # a rollback without `--to` changes nothing more
     first: str = ""  # the state of a complete rollback
     soaks: bool = False  # only time opens its gate
@@ -90,19 +91,17 @@ class Report(NamedTuple):
     not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
     seconds_left: float | None = None  # None: unknown
 
-    def down(self) -> list[str]:
+    def down(self) -> dict[str, str]:
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""
         waiting = [one for one in self.apps if one.waits_for_talos]
         down = sorted((one for one in self.apps if one.down_since is not None and one not in waiting), key=lambda one: -one.down_seconds)
-        return [
-            *([f"{waiting_apps(waiting, self.now, self.tz)}: `migrate advance` or `migrate rollback all`."] if waiting else []),
-            *(
-                f"{one.subject} {words.down_since(one.down_since, self.now or one.down_since, self.tz, one.down_seconds, one.budget)}:"
-                f" `migrate advance {words.arguments(one.subject)}` or `migrate rollback {words.arguments(one.subject)}`."
-                for one in down
-                if one.down_since is not None
-            ),
-        ]
+        sentences = {"all": f"{waiting_apps(waiting, self.now, self.tz)}: `migrate advance` or `migrate rollback all`."} if waiting else {}
+        return sentences | {
+            app.subject: f"{app.subject} {words.down_since(app.down_since, self.now or app.down_since, self.tz, app.down_seconds, app.budget)}:"
+            f" `migrate advance {words.arguments(app.subject)}` or `migrate rollback {words.arguments(app.subject)}`."
+            for app in down
+            if app.down_since is not None
+        }
 
     def names(self) -> list[str]:
         return [one.subject for one in (*self.phases, *self.apps, *self.others)]
@@ -263,8 +262,8 @@ _ONLY_WIDE = ("METHOD", "PHASE", "SINCE")
 _ONLY_IF_FILLED = ("DOWN", "BACK TO K3S", "NOTE")
 
 
-def _fixes(lines: Sequence[str]) -> list[Block]:
-    if any(drawing_fixes.split(line)[0] for line in lines):
+def _fixes(lines: Sequence[Fix]) -> list[Block]:
+    if any(line.text for line in lines):
         return [block for line in lines for block in drawing_fixes.blocks(line, "   ")]
     return [Verbatim(tuple(f"    {line}" for line in lines))]  # a part of a file
 
@@ -292,6 +291,6 @@ def _document(one: SubjectStatus) -> dict[str, Any]:
         "downBudgetSeconds": one.budget,
         "losslessRollbackEnded": {"at": words.utc(one.rollback_end.at), "why": one.rollback_end.why} if one.rollback_end else None,
         "known": [{"about": topic, "said": text} for topic, text in one.facts],
-        "fix": list(one.fixes),
+        "fix": list(map(str, one.fixes)),
         **({"trial": {"result": one.trial.outcome, "startSeconds": one.trial.start_seconds}} if one.trial is not None else {}),
     }

@@ -159,7 +159,7 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         budget=subject.outage,
         waits_for_talos=since is not None and moving is None and waits_for_talos(subject.state, subject.strategy),
         facts=app_facts.collect(snapshot, subject, moving, serves, now, tz, end),
-        fixes=tuple(line for record in refused_by for line in record.result.fix.split("\n") if line),
+        fixes=tuple(line for record in refused_by for line in record.result.fixes),
         prepared=snapshot.means(subject, "prepared"),
         soaks=subject.gate == "soak" and subject.soak_until is not None and subject.soak_until > now,
         refused=bool(refused_by) or (moving is None and last is not None and last.outcome == "blocked"),

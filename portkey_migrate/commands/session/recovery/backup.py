@@ -10,6 +10,7 @@ from portkey_migrate.commands.session.end_of_k3s import is_finished
 from portkey_migrate.commands.session.leases import is_under_way
 from portkey_migrate.commands.session.session import Session
 from portkey_migrate.core.errors import CopyRefused, Locked, Refused, Unreachable, Usage
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.journal import encryption, restoration, state_files
 from portkey_migrate.journal.archive import Archive
@@ -40,7 +41,7 @@ def set_up(connections: Connections, reference: str, ask: AskPassphrase, file: P
         return "", []
     passphrase = passphrase_of(connections, reference, ask, is_new=key is None)
     if key is not None and not key.has_passphrase(passphrase):  # a typing error must not make a backup that nobody can open
-        raise CopyRefused("this is not the passphrase of the earlier copies", hint="migrate state backup --new-passphrase (replaces it)")
+        raise CopyRefused("this is not the passphrase of the earlier copies", hint=Hint("migrate state backup --new-passphrase", "replaces it"))
     if file is not None and file.exists():
         _refuse_to_replace(file, passphrase, state)
     if key is not None:
@@ -96,5 +97,5 @@ def _refuse_to_replace(file: Path, passphrase: str, state: Path) -> None:
     if found.lineage != lineage:
         raise Usage(f"{file} is the backup of another journal, of plan {found.plan}", hint=hint)
     if found.position > position or found.position[1] > position.attempts:
-        hint = f"migrate state restore {shell_word(file)} --newest | migrate state backup ANOTHER-FILE"
-        raise CopyRefused(f"{file} is newer than the journal in {state}", hint=hint)
+        hints = (f"migrate state restore {shell_word(file)} --newest", "migrate state backup ANOTHER-FILE")
+        raise CopyRefused(f"{file} is newer than the journal in {state}", hint=hints)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Interrupted, Locked, MigrateError, NeedsOperator, Refused, UnfinishedMove
+from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.items import Check, Question, Undo
 from portkey_migrate.core.model import AppInventory, Inventory, Plan
 from portkey_migrate.core.model.results import block
@@ -24,7 +25,8 @@ from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
-from portkey_migrate.journal.to_undo import RESTORES, REWINDS, in_effect
+from portkey_migrate.journal.stored_texts import Purpose
+from portkey_migrate.journal.to_undo import in_effect
 from portkey_migrate.machines.proxmox import snapshots as proxmox_snapshots
 from portkey_migrate.machines.proxmox.checks import missing_privileges
 from portkey_migrate.machines.proxmox.restore import RestoreVm, StartRestoredVm, StopVm
@@ -147,7 +149,9 @@ def _snapshot_time(context: Context, name: str, vm: int, taken_by: Transition) -
 def _refuse_later_snapshots(snapshots: SnapshotSet, context: Context) -> None:
     """Proxmox itself would refuse only when all VMs are off, and some are restored."""
     key, proxmox = snapshots.taken_by.key, proxmox_of(context)
-    if deletions := [shell_line(["qm", "delsnapshot", vm, name]) for vm in snapshots.k3s.values() for name in proxmox.snapshots_in_the_way(vm, key)]:
+    if deletions := [
+        Fix(to_copy=shell_line(["qm", "delsnapshot", vm, name])) for vm in snapshots.k3s.values() for name in proxmox.snapshots_in_the_way(vm, key)
+    ]:
         why = (
             "ZFS and volume chains return only to the newest snapshot of a disk. The same is assumed for a storage of an unknown type, or on which "
             "the token lacks Datastore.Audit"
@@ -221,12 +225,11 @@ def _time(at: datetime) -> str:
 
 COMMAND = "migrate rollback all --from-snapshots"
 _START = 600.0  # seconds for an app to answer after all nodes have started at once
-_REASON = "requested by the operator, after the restore of K3s from snapshots"
 
 
 def refuse_during_restore(journal: Journal) -> None:
     """Until a restore has ended, the journal does not describe K3s."""
-    if any(move.why == RESTORES for move in journal.open_transitions()):
+    if any(move.purpose is Purpose.RESTORES for move in journal.open_transitions()):
         raise UnfinishedMove("the restore of K3s from snapshots is not complete", why="all other commands wait for it", hint=COMMAND)
 
 
@@ -256,17 +259,17 @@ class FromSnapshots:
             self._return_apps()
             lines = Phases(self.transitions).rollback_all().lines
         except MigrateError as error:
-            error.safe = f"K3s was restored. {error.safe.replace(SAFE_UNCHANGED, '')}".strip()
-            error.hint = error.hint if isinstance(error, Locked) or COMMAND in error.hint else f"{COMMAND} (continues)"
+            error.safe = "K3s was restored." if error.has_default_state else f"K3s was restored. {error.safe}"
+            error.hint = error.hint if isinstance(error, Locked) or error.proposes("--from-snapshots") else Hint(COMMAND, "continues")
             raise
         return Outcome("all", "", lines=(*lines, "K3s was restored from its snapshots, and everything is rolled back"))
 
     def _begun_restore(self) -> Transition | None:
         """The restore after which nothing has moved forward."""
         moves = [move for subject in self.journal.subjects() for move in self.journal.transitions(subject.id)]
-        counting = (move for move in moves if move.why == RESTORES or (move.direction == "forward" and move.outcome != "blocked"))
+        counting = (move for move in moves if move.purpose is Purpose.RESTORES or (move.direction == "forward" and move.outcome != "blocked"))
         newest = max(counting, key=lambda move: move.id, default=None)
-        return newest if newest is not None and newest.why == RESTORES and newest.outcome != "blocked" else None
+        return newest if newest is not None and newest.purpose is Purpose.RESTORES and newest.outcome != "blocked" else None
 
     def _ask(self, question: str) -> None:
         ask(self.transitions.subjects, question, COMMAND, typed=True)
@@ -338,14 +341,14 @@ class FromSnapshots:
     def _restore(self, task: Subject, rows: Sequence[NewRow], of: int | None, unfinished: Transition | None) -> None:
         life = self.subjects.lifecycle(task)
         try:
-            RestoreVms(life, task, task.state, self._execution, self._stop_restore, RESTORES, rows, of, self._rewind, unfinished).fire()
+            RestoreVms(life, task, task.state, self._execution, self._stop_restore, Purpose.RESTORES, rows, of, self._rewind, unfinished).fire()
         except Interrupted as error:
             error.safe, error.hint = "All apps are down until the restore has ended.", COMMAND
             raise
 
     def _stop_restore(self, restore: Transition, task: Subject, context: Context, error: MigrateError) -> NoReturn:
         """While no disk was touched, the restore can still be given up."""
-        earlier = takewhile(lambda move: move.why == RESTORES and move.outcome != "blocked", reversed(self.journal.transitions(task.id)))
+        earlier = takewhile(lambda move: move.purpose is Purpose.RESTORES and move.outcome != "blocked", reversed(self.journal.transitions(task.id)))
         attempted = [stored_items.from_data(row.item) for move in earlier for row in self.journal.rows(move.id) if row.attempt]
         stopped = sorted({str(step.vm) for step in attempted if isinstance(step, StopVm)})
         if not all(isinstance(step, StopVm) for step in attempted):
@@ -363,14 +366,14 @@ class FromSnapshots:
             state, life = state_before(self.subjects, subject, restore.of), self.subjects.full_lifecycle(subject)
             if self._has_changed_with_k3s(subject, state, restore.of):
                 down_since = restore.begun if subject.kind == "app" else None
-                Rewind(life, subject, state, self._execution, self._park, REWINDS, (), restore.of, down_since).fire()
+                Rewind(life, subject, state, self._execution, self._park, Purpose.REWINDS, (), restore.of, down_since).fire()
 
     def _has_changed_with_k3s(self, subject: Subject, state: str, since: int) -> bool:
         """False: its rollback starts from its present state, because it has changed things that the snapshots do not have."""
         life, moves = self.subjects.full_lifecycle(subject), self.journal.transitions(subject.id)
         if subject.state in life.one_way:
             return False
-        if subject.kind == "app" or moves[-1].why == REWINDS:
+        if subject.kind == "app" or moves[-1].purpose is Purpose.REWINDS:
             return True
         if not any(move.id > since for move in in_effect(moves)):
             return False
@@ -381,12 +384,12 @@ class FromSnapshots:
 
     def _park(self, back: Transition, subject: Subject, _context: Context, error: MigrateError) -> NoReturn:
         self.journal.park(back.id, error.what)
-        why = getattr(error.data.get("result"), "fix", "") or error.why
+        why = getattr(error.result, "fix", "") or error.why
         raise NeedsOperator(
             f"{subject.id} has stopped: {error.what}",
             why=why,
             safe="Completed steps are recorded.",
-            hint="migrate rollback all --from-snapshots (continues)",
+            hint=Hint("migrate rollback all --from-snapshots", "continues"),
         )
 
     # ---- what had moved before the snapshots ----
@@ -398,10 +401,10 @@ class FromSnapshots:
             open_ = self.journal.open_transition(node.id)
             if planned is None or planned.new is not None or not self.subjects.recorded_method(node):
                 continue
-            if open_ is not None and open_.why == _REASON:
+            if open_ is not None and open_.purpose is Purpose.FOLLOWS_RESTORE:
                 self.transitions.rollback(node.id)
             else:
-                ReturnMachine(life, node, life.first, self._execution, self._park, _REASON, ()).fire()
+                ReturnMachine(life, node, life.first, self._execution, self._park, Purpose.FOLLOWS_RESTORE, ()).fire()
 
     def _return_apps(self) -> None:
         """An app that does not return keeps no other one down. The snapshots are deleted only after all have."""
@@ -413,13 +416,13 @@ class FromSnapshots:
         problems += [_problem(app.id, partial(self._record_serving, app)) for app in starting]
         problems += [_problem(context.subject, partial(self._see_serving, context)) for context in self._contexts_of_unmoved(apps)]
         if found := [problem for problem in problems if problem]:
-            hint = f"{COMMAND} (looks again) | migrate rollback all --talos-is-off (goes on without them)"
+            hint = (Hint(COMMAND, "looks again"), Hint("migrate rollback all --talos-is-off", "goes on without them"))
             raise NeedsOperator("K3s does not serve all apps yet", why="; ".join(found), safe="The snapshots are kept.", hint=hint)
 
     def _record_serving(self, app: Subject) -> None:
         """Ends the downtime of an app that starts on the restored K3s by itself."""
         rows = new_rows([_serving(self.subjects.inventory(app))])
-        Restored(self.subjects.full_lifecycle(app), app, app.state, self._execution, self._park, _REASON, rows, None).fire()
+        Restored(self.subjects.full_lifecycle(app), app, app.state, self._execution, self._park, Purpose.FOLLOWS_RESTORE, rows, None).fire()
 
     def _contexts_of_unmoved(self, apps: Sequence[Subject]) -> list[Context]:
         """Of the apps that the journal knows nothing about. K3s is read once for all."""

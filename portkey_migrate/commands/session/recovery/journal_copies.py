@@ -28,9 +28,9 @@ from portkey_migrate.moves.engine.waiting import holding
 from portkey_migrate.systems.kube.journal_secrets import JournalSecrets, StoredCopy, position_text
 
 if TYPE_CHECKING:
+    from portkey_migrate.core.events import EventHandler
     from portkey_migrate.journal.writer import Journal
     from portkey_migrate.moves.engine.clusters import Connected
-    from portkey_migrate.moves.engine.hooks import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 
 REPOSITORY = "the repository for exports"

@@ -37,13 +37,14 @@ from portkey_migrate.core.errors import (
     Usage,
     WrongCluster,
 )
+from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model import CLUSTERS, Side
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.exports.journal_snapshots import JournalSnapshots
 from portkey_migrate.journal import archive, encryption, restoration, state_files
 from portkey_migrate.journal.archive import Archive
+from portkey_migrate.moves.engine.late_requests import SERVER_TIMEOUT
 from portkey_migrate.moves.engine.questions import ask
-from portkey_migrate.moves.engine.transition_runner import SERVER_TIMEOUT
 from portkey_migrate.moves.engine.transitions import Outcome
 from portkey_migrate.moves.engine.unfinished import Unfinished, unfinished
 from portkey_migrate.moves.lost_computer.catch_up import CatchUp
@@ -55,7 +56,7 @@ from portkey_migrate.systems.talos.api import KUBECONFIG
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.prompts import Options
     from portkey_migrate.commands.session.session import Session
-    from portkey_migrate.moves.engine.hooks import EventHandler
+    from portkey_migrate.core.events import EventHandler
     from portkey_migrate.systems.kube.api import Kube
 
 #: Seconds after the last renewal of a Lease in which its command can send a request, and that request can still land.
@@ -92,7 +93,6 @@ class Restore:
     def __post_init__(self) -> None:
         self._has_plan = (self.home / "phases").is_dir()
         self._connections = environment(self.options, load_plan(self.home)) if self._has_plan else connect_without_plan(self.home, self.options)
-        self._connections.set_unverified(self.options, {})
         self._clock, self._passphrase = self._connections.ports.clock, ""
         self._repositories: set[str] = set()  # that were read
         self._from_file: Archive | None = None
@@ -101,19 +101,19 @@ class Restore:
         try:
             self._restore()
         except MigrateError as error:
-            error.hint = " | ".join(map(self._with_typed_options, error.hint.split(" | ")))
+            error.hint = [self._with_typed_options(hint) for hint in error.hints]
             raise
         self._connections.close()
 
-    def _with_typed_options(self, hint: str) -> str:
+    def _with_typed_options(self, hint: Hint) -> Hint:
         """Nothing is remembered before a restore has written the journal, so its next command needs the same way to the clusters."""
         typed = {
             "--kubeconfig": self.options.kubeconfig,
             "--source-context": self.options.source_context,
             "--target-context": self.options.target_context,
         }
-        lacking = "".join(f" {option} {shell_word(value)}" for option, value in typed.items() if value and option not in hint)
-        return hint.replace(RESTORE, RESTORE + lacking, 1)
+        lacking = "".join(f" {option} {shell_word(value)}" for option, value in typed.items() if value and option not in hint.command)
+        return replace(hint, command=hint.command.replace(RESTORE, RESTORE + lacking, 1))
 
     def _restore(self) -> None:
         file = self.request.file
@@ -234,9 +234,9 @@ class Restore:
         if not stored:
             reasons = [f"{place}: {why}" for place, why in self._unread.items()] + [f"{CLUSTERS[side]} has none" for side in self._kubes]
             reasons += ["The repository for exports has none for this passphrase"] if self._repositories and REPOSITORY not in self._unread else []
-            hints = [] if self._kubes else [f"{RESTORE} --source-context NAME --target-context NAME"]
-            hints += [f"{RESTORE} FILE (from a backup)"]
-            raise NoCopy("no copy of a journal was found", why=". ".join(reasons), hint=" | ".join(hints))
+            hints = [] if self._kubes else [Hint(f"{RESTORE} --source-context NAME --target-context NAME")]
+            hints += [Hint(f"{RESTORE} FILE", "from a backup")]
+            raise NoCopy("no copy of a journal was found", why=". ".join(reasons), hint=hints)
         newest, refusals = max(copy.position for copy in stored.values()), list[CopyRefused]()
         for place in (place for place, copy in stored.items() if copy.position == newest):
             try:
@@ -290,7 +290,7 @@ class Restore:
         """Talos can have a newer copy, and newer data. A takeover would outrank that copy."""
         why = self._unread.get(CLUSTERS["target"])
         if why is not None and "target" not in self._kubes and not self.options.talos_is_off:
-            hint = f"{RESTORE} (when Talos answers) | {RESTORE} --talos-is-off"
+            hint = (Hint(RESTORE, "when Talos answers"), f"{RESTORE} --talos-is-off")
             raise Unreachable("Talos cannot be asked for a newer copy of the journal", why=why, hint=hint)
 
     def _refuse_to_replace(self, copy: Archive) -> None:
@@ -299,7 +299,10 @@ class Restore:
         if position.attempts and lineage != copy.manifest.lineage:
             raise Usage(f"{self.state} has the journal of another migration", hint=f"{RESTORE} --state FOLDER")
         if position.attempts and position > copy.manifest.position:
-            hint = f"migrate status | migrate state backup FILE (then `{RESTORE} FILE` compares it with the clusters)"
+            hint = (
+                "migrate status",
+                Hint("migrate state backup FILE", f"then `{self._with_typed_options(Hint(RESTORE))} FILE` compares it with the clusters"),
+            )
             raise CopyRefused(f"the journal in {self.state} is newer than the copy", hint=hint)
         folder = self._connections.settings.credentials(copy.manifest.plan)
         for name, content in copy.below(archive.CREDENTIALS).items():
@@ -401,7 +404,7 @@ def _catch_up(catch_up: CatchUp, stated: Side | None) -> Side | None:
     try:
         return catch_up.run()
     except NotRestored as error:
-        if stated is None or not error.data.get("can_be_stated"):
+        if stated is None or not error.can_be_stated:
             raise
         question = f"{error.why}. You state that {CLUSTERS[stated]} has the newest data of {catch_up.id_}. If it has not, newer writes are lost."
     ask(catch_up.execution.subjects, question, "migrate state restore", typed=True)

@@ -82,7 +82,7 @@ class Sender:
                     raise CopyError(f"No connection to {request.to}: {lost}", "no-connection") from lost
                 if time.monotonic() - warned >= log.INTERVAL:
                     warned = time.monotonic()
-                    pass_log.write(warning=f"No connection to {request.to}: {lost}. Trying again")
+                    pass_log.write(warning=f"No connection to {request.to}: {lost}. Trying again", reason="no-connection")
             else:
                 if request.seal:
                     with contextlib.suppress(ConnectionLost):

@@ -1,0 +1,80 @@
+"""The errors with which a failed transition ends: refused (exit 3), rolled back (6) or parked (7). `transitions.py` chooses among them."""
+
+from __future__ import annotations
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import (  # fmt: skip
+    SAFE_UNCHANGED,
+    Blocked,
+    FailedMove,
+    MigrateError,
+    NeedsOperator,
+    NotVerified,
+    Refused,
+    RolledBack,
+)
+from portkey_migrate.core.hints import CommitOfTalosFolder, Hint
+from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
+from portkey_migrate.journal import outages
+from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.rollback.copies_back import copy_back, lacks_room_to_keep, replication_back
+from portkey_migrate.moves.rollback.rows import place_of_data
+from portkey_migrate.moves.rollback.waivers import OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY
+from portkey_migrate.moves.rollback.without_talos import needs_talos
+
+
+def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -> Refused:
+    """For a failure that users have not noticed."""
+    again = f"migrate advance {subject.id}"
+    if isinstance(error, Refused) and not isinstance(error, Blocked):
+        error.safe = safe
+        return error
+    if isinstance(error, NotVerified) and error.declined and error.result is not None:
+        return Refused(f"{subject.id}: {error.result.message}", safe=safe, hint=again)
+    why = (error.result.fix if error.result is not None else "") or error.why or " | ".join(map(str, error.hints))
+    hints = [Hint(f"migrate preflight {subject.id}")]
+    if subject.method == GIT_TAKES_OVER:  # its checks need its steps, so `preflight` runs none of them
+        first = [Hint("migrate git")] if error.result is not None and any(isinstance(fix, CommitOfTalosFolder) for fix in error.result.fixes) else []
+        hints = [*first, Hint(again, "after that fix")]
+    return Blocked(error.what, why=why, safe=safe, hint=hints, check=error.check or error.step, result=error.result)
+
+
+def rolled_back(subjects: Subjects, back: Transition, safe: str, cause: MigrateError | None = None) -> RolledBack:
+    """`cause`: the failure, if it has happened in this command."""
+    id_, why = back.subject, back.why if cause is None else cause.what
+    hints = [f"migrate history {id_}" if cause is not None else "", f"migrate advance {id_}"]
+    what = f"{id_} was rolled back to {back.reaches}: {why}"
+    return RolledBack(what, why=why, safe=safe, hint=hints, failed=cause, move=_as_recorded(subjects, id_, back))
+
+
+def parked(subjects: Subjects, transition: Transition | None, subject: Subject, error: MigrateError, more: str) -> NeedsOperator:
+    """`more`: why `migrate` cannot go on by itself."""
+    safe = "Completed steps are recorded."
+    if transition is not None and outages.is_commit(transition):
+        safe = "Its users stay on Talos. Other apps can go on moving."
+    elif subjects.method(subject).guarantee.data not in ("none", "unknown"):
+        safe = place_of_data([row for _, row in subjects.started_rows(subject, subjects.full_lifecycle(subject).rollback_state)])
+    step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
+    what, why = f"{subject.id} has stopped in {step}: {error.what}", "; ".join(filter(None, (more, error.why)))
+    hints = Hint(f"migrate advance {subject.id}", "tries again"), f"migrate rollback {subject.id}"
+    return NeedsOperator(what, why=why, safe=safe, hint=hints, failed=error, move=_as_recorded(subjects, subject.id, transition))
+
+
+def waivers_to_offer(subjects: Subjects, back: Transition, context: Context, error: MigrateError) -> list[Hint]:
+    """The next commands of a parked rollback, if an option would take it past the row that has failed."""
+    row = next((row for row in subjects.journal.rows(back.id) if row.name == error.step), None)
+    if row is None:
+        return []
+    step, command = copy_back(row), f"migrate rollback {back.subject}"
+    can_go_without = (step and not step.overwrites) or replication_back(row)
+    applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: can_go_without, TALOS_IS_OFF: needs_talos(row, context)}
+    offers = [Hint(f"{command} {option}") for option, is_offered in applies.items() if is_offered]
+    return [Hint(command, "tries again"), *offers] if offers else []
+
+
+def _as_recorded(subjects: Subjects, id_: str, failed: Transition | None) -> FailedMove:
+    journal = subjects.journal
+    transitions = journal.transitions(id_)
+    recorded = next((transition for transition in transitions if failed is not None and transition.id == failed.id), None)
+    return FailedMove(journal.subject(id_), transitions, recorded, journal.rows(recorded.id) if recorded else [], subjects.ports.clock.now())

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Literal, NotRequired, TypedDict
+from typing import TYPE_CHECKING, Literal, NotRequired, Self, TypedDict
 
 if TYPE_CHECKING:
     from portkey_migrate.core.items import Item
@@ -137,3 +137,15 @@ def to_each(*listeners: EventHandler) -> EventHandler:
             listener(event)
 
     return tell
+
+
+class StateLine(str):  # noqa: SLOT000 (a text cannot have slots)
+    """The line of a result that says only which state a subject has reached. A terminal counts those with the same state."""
+
+    subject: str
+    state: str
+
+    def __new__(cls, subject: str, state: str) -> Self:
+        line = super().__new__(cls, f"{subject} is {state}")
+        line.subject, line.state = subject, state
+        return line

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, NeedsOperator, Refused
+from portkey_migrate.core.events import StateLine
 from portkey_migrate.core.model import Need, Phase, PhaseItem, Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.tasks import OwnCommand
@@ -87,7 +88,7 @@ class Phases:
         confirm = partial(self._confirm_rollback, order, f"phase {name}")
         back = RollBackPhase(PHASE, phase, PENDING, self.subjects, confirm, partial(self._roll_back_each, order))
         back.fire()
-        return Outcome(id_, PENDING, lines=(*back.lines, f"{id_} is {PENDING}"))
+        return Outcome(id_, PENDING, lines=(*back.lines, StateLine(id_, PENDING)))
 
     def rollback_all(self) -> Outcome:
         """Rolls back every app and task that was begun, also those that are in no phase or no longer in the plan. Then the phases."""
@@ -253,7 +254,7 @@ class Phases:
         self._advance_to(phase, state).fire()
         self.transitions.say({"event": "state", "subject": phase.id, "state": state})
         is_over = all(self._state(other.id) == CLOSED for other in self.plan.phases)
-        return Outcome(phase.id, state, lines=(f"{phase.id} is {state}",), next=_THE_END if is_over else "Next: migrate advance")
+        return Outcome(phase.id, state, lines=(StateLine(phase.id, state),), next=_THE_END if is_over else "Next: migrate advance")
 
     def _state(self, id_: str) -> str:
         return self.subjects.find(id_).state

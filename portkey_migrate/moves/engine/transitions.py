@@ -21,7 +21,7 @@ from portkey_migrate.core.errors import (  # fmt: skip
     Unreachable,
     Usage,
 )
-from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.events import EventHandler, StateLine
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.model.tasks import ADOPTED, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
@@ -181,7 +181,7 @@ class Transitions:
         if (to is None or to in targets) and (ended := self._run_special_rollback(subject, open_, among_others=among_others)) is not None:
             left, subject, open_ = self._what_stays(ended), self.subjects.find(id_), None
             if to is None or subject.state == to or rows_to_complete(self.subjects.journal, id_):
-                return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}", *left))
+                return Outcome(id_, subject.state, lines=(StateLine(id_, subject.state), *left))
         if to is not None and to not in targets:
             raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
         if subject.state == life.prepared and open_ is None and not self.waiver.talos_is_off:
@@ -199,8 +199,9 @@ class Transitions:
             rows = self.subjects.journal.rows(back.transition.id)
             stays = "" if rows else method.words.get("stays", "")
             left, subject = [*left, *leftovers(rows)], self.subjects.find(id_)
+        reached = StateLine(id_, subject.state)
         further = f"To remove what was prepared: migrate rollback {id_} --to {life.first}" if subject.state == life.prepared else ""
-        return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}{f'; {stays}' if stays else ''}", *left), next=further)
+        return Outcome(id_, subject.state, lines=(f"{reached}; {stays}" if stays else reached, *left), next=further)
 
     def _run_special_rollback(self, subject: Subject, open_: Transition | None, *, among_others: bool) -> Transition | None:
         """Runs and returns any kind of rollback but a plain new one. None: nothing has run."""
@@ -380,11 +381,10 @@ class Transitions:
         return Outcome(id_, self.subjects.find(id_).state, error.exit, (), error)
 
     def _at_gate(self, subject: Subject, more: str = "") -> Outcome:
-        lines = [f"{subject.id} is {subject.state}"]
+        line: str = StateLine(subject.id, subject.state)
         if subject.soak_until is not None:
-            lines.append(f"soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC")
-        lines += [more] if more else []
-        outcome, soaks = Outcome(subject.id, subject.state, lines=(", ".join(lines),)), self.subjects.soaks(subject)
+            line += f", soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC"
+        outcome, soaks = Outcome(subject.id, subject.state, lines=(f"{line}, {more}" if more else line,)), self.subjects.soaks(subject)
         if self.subjects.lifecycle(subject).next_gate(subject.state) is None:
             return replace(outcome, next="Next in the plan: migrate advance", ahead="plan")
         when = ", ".join(filter(None, ("After the soak" if soaks else "Next", self.subjects.method(subject).next.get(subject.state))))

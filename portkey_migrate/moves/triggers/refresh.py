@@ -14,6 +14,7 @@ from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
+from portkey_migrate.moves.triggers.rule import rule_of
 from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_pods, of_stand_in
 from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
@@ -44,9 +45,11 @@ class Refresh(Advance):
 
     outdated: list[Outdated]
 
+    @rule_of(Advance.is_in_the_plan)
     def is_in_the_plan(self) -> None:
         """The command stands for the plan."""
 
+    @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
         if lacking := [*map(str, not_granted(self.context, FOR_REFRESH))]:
             raise Refused(f"missing permissions: {listed(lacking)}", why=APPLY_ROLES, hint="migrate roles")

@@ -16,6 +16,7 @@ from portkey_migrate.journal.rows import NewRow, Transition
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.state_machines.lifecycle import back
 from portkey_migrate.moves.triggers.back import Rollback, _Back
+from portkey_migrate.moves.triggers.rule import rule_of
 
 RESTORE = "restore"
 
@@ -82,9 +83,11 @@ class ReturnMachine(Rollback):
         item = stored_items.from_data(row.item)
         return isinstance(item, Step) and item.ref(self._context).system in ("target", "talos")
 
+    @rule_of(Rollback.nobody_needs_it)
     def nobody_needs_it(self) -> None:
         """What has needed the machine has ended with Talos."""
 
+    @rule_of(Rollback.rollback_is_safe)
     def rollback_is_safe(self) -> None:
         for id_ in self.method.rollback_checks:
             if id_ != "talos-keeps-quorum":

@@ -9,6 +9,7 @@ from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import Draft
 from portkey_migrate.moves.triggers.forward import Advance
+from portkey_migrate.moves.triggers.rule import rule_of
 
 
 @dataclass
@@ -17,9 +18,11 @@ class StartTrial(Advance):
 
     draft: Draft
 
+    @rule_of(Advance.is_in_the_plan)
     def is_in_the_plan(self) -> None:
         """The command stands for the plan."""
 
+    @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
         app = tried_app(self.subject.id)
         question = (

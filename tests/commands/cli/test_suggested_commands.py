@@ -65,10 +65,18 @@ def _suitable_name(before: str) -> str:
 def _hints(nodes: list[ast.AST]) -> Iterator[tuple[int, str]]:
     for node in nodes:
         if isinstance(node, ast.keyword) and node.arg == "hint":
-            for value in [node.value.body, node.value.orelse] if isinstance(node.value, ast.IfExp) else [node.value]:
-                text = _fill_placeholders(value)
-                if text:
-                    yield node.value.lineno, text
+            yield from ((node.value.lineno, text) for text in map(_fill_placeholders, _alternatives(node.value)) if text)
+
+
+def _alternatives(value):
+    match value:
+        case ast.IfExp():
+            return [*_alternatives(value.body), *_alternatives(value.orelse)]
+        case ast.Tuple():
+            return [command for element in value.elts for command in _alternatives(element)]
+        case ast.Call(func=ast.Name(id="Hint")):
+            return value.args[:1]
+    return [value]
 
 
 def _texts_with_a_command(nodes: list[ast.AST]) -> Iterator[tuple[int, str]]:

@@ -17,6 +17,7 @@ from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.commands.report.progress.progress import Progress, question_page
 from portkey_migrate.commands.report.progress.short_progress import ShortProgress
 from portkey_migrate.commands.session.session import load_plan
+from portkey_migrate.core.events import StateLine
 from portkey_migrate.core.items import Check, Confirm
 from portkey_migrate.core.model import Member, Volume
 from portkey_migrate.core.model.inventory import Database
@@ -167,7 +168,8 @@ def test_short_question_stays_on_its_line():
 
 
 def test_result_counts_the_subjects_that_have_reached_the_same_state():
-    lines = ("task/a is done", "node/n is installed", "task/b is done", "node/n is joined", "Next: migrate advance")
+    reached = [("task/a", "done"), ("node/n", "installed"), ("task/b", "done"), ("node/n", "joined")]
+    lines = [*(StateLine(*pair) for pair in reached), "Next: migrate advance"]
     shown = formats.render(OutcomePage("advance", "", "", 0, lines, is_short=True), "table", Terminal(80))
     assert shown.splitlines() == ["node/n is installed", "2 tasks are done: a and b", "node/n is joined", "Next: migrate advance"]
 

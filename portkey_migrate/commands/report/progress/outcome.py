@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.fixes import with_commands
 from portkey_migrate.commands.report.drawing.pages import Block, Line
+from portkey_migrate.core.events import StateLine
 from portkey_migrate.core.text import listed
-
-_STATE = re.compile(r"(\w+)/(\S+) is ([\w-]+)")
 
 
 class OutcomePage(NamedTuple):
@@ -38,7 +36,7 @@ class OutcomePage(NamedTuple):
             "state": self.state,
             "exit": self.exit,
             "world": self.world,
-            "lines": list(self.lines),
+            "lines": list(map(str, self.lines)),
             "error": failures.document(self.error) if self.error is not None else None,
             **self.details,
         }
@@ -49,12 +47,14 @@ class OutcomePage(NamedTuple):
 
 def _grouped(lines: Sequence[str]) -> list[str]:
     """`3 apps are prepared: a, b and c`, at the place of the last of them, because a subject can appear with several states."""
-    keys = [(found[1], found[3]) if (found := _STATE.fullmatch(line)) else None for line in lines]
+    keys = [(line.subject.partition("/")[0], line.state) if isinstance(line, StateLine) else None for line in lines]
     out = []
     for n, (line, key) in enumerate(zip(lines, keys, strict=True)):
         if key is None or keys.count(key) == 1:
             out.append(line)
         elif key not in keys[n + 1 :]:
-            names = [other.partition("/")[2].partition(" ")[0] for other, its_key in zip(lines, keys, strict=True) if its_key == key]
+            names = [
+                other.subject.partition("/")[2] for other, its_key in zip(lines, keys, strict=True) if its_key == key and isinstance(other, StateLine)
+            ]
             out.append(f"{len(names)} {key[0]}s are {key[1]}: {listed(names)}")
     return out

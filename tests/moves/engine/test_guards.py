@@ -27,7 +27,7 @@ from portkey_migrate.moves.state_machines import app, node, task
 from portkey_migrate.moves.state_machines import phase as phase_lifecycle
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
 from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
-from portkey_migrate.moves.triggers.forward import rules_ahead
+from portkey_migrate.moves.triggers.forward import Advance, rules_ahead
 from portkey_migrate.moves.triggers.model import Model
 from tests.support import toy_system
 from tests.support.toy_moves import APP, PLAN, ConfirmingOperator, advance, rollback
@@ -305,3 +305,8 @@ def test_step_is_resolved_only_if_the_operator_agrees(harness, monkeypatch, agre
     monkeypatch.setattr(ConfirmingOperator, "confirm_typed", lambda *_: agrees)
     harness.run(advance("prepared"))
     assert harness.run(resolve) == (agrees, "planned")
+
+
+def test_rule_cannot_be_replaced_without_a_mark():
+    with pytest.raises(TypeError, match="replaces the rule soak-is-over"):
+        type("Impatient", (Advance,), {"soak_is_over": lambda _: None})

@@ -12,7 +12,7 @@ from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.apps.workloads.admission import running_spec, starting_members
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, warn
@@ -123,13 +123,13 @@ def data_disks_can_move(context: Context) -> CheckResult:
     assert context.app is not None  # noqa: S101 (only the recipes of apps have this check)
     if (version := context.plan.target.facts.get("talos")) and minor(version) < (1, 12):
         return block(f"a data disk needs Talos 1.12 or later, and the plan has {version}", "use a newer Talos, or the way `copy`")
-    disks, again = inventory_of(context).disks, Fix(to_copy=f"migrate rollback app {context.app.name} --to planned")
+    disks, again = inventory_of(context).disks, back_to_planned(f"app/{context.app.name}")
     for disk in disks:
         place = read_location(context.app, disk.machine, disk.mount, context)
         if (place.uuid, place.top) != (disk.uuid, disk.top):
-            return block(f"{disk} has another UUID, owner or mode than at the preparation", again)
+            return block(f"{disk} has another UUID, owner or mode than at the preparation", Fix(to_copy=again))
         if context.app.strategy == ROLLING and (obstacle := _obstacle_on_talos(context, disk)):
-            return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", Fix("correct that, or `node-names` in the plan after", again.to_copy))
+            return block(f"{disk} cannot go to {disk.target_node}: {obstacle}", Fix("correct that, or `node-names` in the plan after", again))
     notes = [
         f"You carry {disk} to {disk.target_node} meanwhile. That adds to the downtime, and requests will fail."
         for disk in disks

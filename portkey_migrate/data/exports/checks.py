@@ -30,10 +30,10 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     machines = {machine_address(node): str(node["metadata"]["name"]) for node in context.list("source", "Node")}
     machines |= {name: name for name in machines.values()}
     values = {"value": host or place, "cluster": "source"}
+    fix = FileEdit(to_copy="phases/migration.yaml: all-at-once: exports")
     if host == "localhost" or host.startswith("127."):
-        return block(f"{host} is another machine for each Pod", FileEdit(to_copy="phases/migration.yaml: all-at-once: exports"), **values)
+        return block(f"{host} is another machine for each Pod", fix, **values)
     if host in machines:
-        fix = FileEdit(to_copy="phases/migration.yaml: all-at-once: exports")
         return block(f"{machines[host]} becomes a Talos machine, and holds the exports", fix, **values)
     if own_name in machines:
         return block(
@@ -42,7 +42,7 @@ def exports_are_elsewhere(context: Context) -> CheckResult:
     services = context.list("source", "Service")
     served = {address for service in services for address in (*published_addresses(service), *(value_at(service, "spec.externalIPs") or ()))}
     if host and (host in served or any(covers(name, host) for name in host_names(context, "source", with_excluded=True))):
-        return block(f"K3s serves {host}, where the exports are", FileEdit(to_copy="phases/migration.yaml: all-at-once: exports"), **values)
+        return block(f"K3s serves {host}, where the exports are", fix, **values)
     place = f"the exports are on {host}" if host else "the exports are in a folder of this machine"
     return _warning_about_key(context) or ok(place, **values)
 

@@ -246,11 +246,14 @@ def _has_its_volume(context: Context, volume: Volume) -> CheckResult:
     else:
         problem = "has lost its volume" if is_lost else f"has the volume {bound_to}" if bound_to else "has no volume"
     accept = Fix(to_copy=kubectl_line(context, "source", volume.namespace, ["annotate", "pvc", volume.claim, f"{REPLACES}={volume.volume}"]))
-    fix, state = ["to start the app on another volume, create the claim, put the data into it, and confirm:", accept], "no longer exists"
+    other_volume = "to start the app on another volume, create the claim, put the data into it, and confirm:"
+    fix: Fixes = [other_volume, accept]
+    state = "no longer exists"
     if context.get(Ref("source", "PersistentVolume", "", volume.volume)).object is not None:
         patch = ["patch", "pv", volume.volume, "--type=merge", "-p", '{"spec":{"claimRef":{"uid":null}}}']
         release = Fix(to_copy=kubectl_line(context, "source", "", patch))
-        fix, state = [f"create the claim again with `volumeName: {volume.volume}`, and let it bind:", release, f"or {fix[0]}", accept], "still exists"
+        fix = [f"create the claim again with `volumeName: {volume.volume}`, and let it bind:", release, f"or {other_volume}", accept]
+        state = "still exists"
     what = f"claim {volume.namespace}/{volume.claim} on K3s {problem}. Its volume {volume.volume} {state}"
     return block(what, fix, value=bound_to or "none", threshold=volume.volume, cluster="source")
 

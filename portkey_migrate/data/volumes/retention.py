@@ -41,8 +41,9 @@ class ProtectCopy(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.is_noop:
             return super().verify(change, context)
-        fix = "" if change.after is None else Fix(to_copy=self.command(context))
-        return warn(f"{change.ref} is not protected, because `migrate` may not patch it", fix) if fix else ok("nothing has to change")
+        if change.after is not None and (command := self.command(context)):
+            return warn(f"{change.ref} is not protected, because `migrate` may not patch it", Fix(to_copy=command))
+        return ok("nothing has to change")
 
     def command(self, context: Context) -> str:
         """The command with which the operator can make the change. It is empty if nothing has to change."""

@@ -30,7 +30,7 @@ def k3s_disk_is_kept(context: Context) -> CheckResult:
     vm = context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}
     if machine.volume in {str(value).partition(",")[0] for value in vm.get("config", {}).values()}:
         return ok(f"{machine.volume} is kept", cluster="proxmox")
-    fix = Fix(to_copy="qm config " + str(node.vm))
+    fix = Fix(to_copy=f"qm config {node.vm}")
     return block(f"{machine.volume} with K3s no longer exists, so {node.name} cannot return to K3s", fix, cluster="proxmox")
 
 

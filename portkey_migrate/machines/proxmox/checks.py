@@ -80,15 +80,14 @@ def proxmox_has_room(context: Context) -> CheckResult:
     space = proxmox_of(context).storage(host, storage)
     values: dict[str, Any] = {"value": f"{space.get('free', 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
     if not space:
-        return block(f"{host} has no storage {storage}", Fix("set target", "{machines: {storage: …}} in phases/migration.yaml"), **values)
+        return block(f"{host} has no storage {storage}", Fix("set in phases/migration.yaml", "target: {machines: {storage: …}}"), **values)
     if space["free"] < needed:
-        return block(
-            f"{storage} on {host} has {values['value']} free, and the new disk needs {values['threshold']}", f"pvesm status # on {host}", **values
-        )
+        fix = Fix(to_copy=f"pvesm status # on {host}")
+        return block(f"{storage} on {host} has {values['value']} free, and the new disk needs {values['threshold']}", fix, **values)
     if node.new is not None:
         free = proxmox_of(context).memory(host)["free"]
         if free < node.new["memory"] * MIB:
-            return block(f"{host} has {free // MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", "free -m", **values)
+            return block(f"{host} has {free // MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", Fix(to_copy="free -m"), **values)
     return ok(f"{storage} on {host} has {values['value']} free", **values)
 
 
@@ -106,7 +105,7 @@ def talos_iso_exists(context: Context) -> CheckResult:
     iso = node.machine.iso
     values = {"value": iso or "none", "threshold": "an ISO", "cluster": "proxmox"}
     if not iso:
-        return block("the plan names no Talos ISO", Fix("set target", "{machines: {iso: …}} in phases/migration.yaml"), **values)
+        return block("the plan names no Talos ISO", Fix("set in phases/migration.yaml", "target: {machines: {iso: …}}"), **values)
     if not proxmox_of(context).has_iso(host, iso):
         return block(f"{host} does not have {iso}", "download the nocloud ISO from factory.talos.dev to this storage", **values)
     return ok(f"{host} has {iso}", **values)

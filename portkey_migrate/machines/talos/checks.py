@@ -284,8 +284,8 @@ def target_is_unused(context: Context) -> CheckResult:
     others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
     values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
     if apps or others:
-        hint = Fix(to_copy=f"migrate rollback app/{apps[0]} --to planned") if apps else Fix(to_copy=f"migrate rollback node/{others[0]}")
-        return block(f"these are on the new cluster: {', '.join([*apps, *others])}", hint, **values)
+        fix = Fix(to_copy=f"migrate rollback app/{apps[0]} --to planned" if apps else f"migrate rollback node/{others[0]}")
+        return block(f"these are on the new cluster: {', '.join([*apps, *others])}", fix, **values)
     with suppress(Unreachable):  # afterwards the rollback of its machine cannot ask the cluster for data
         for name in sorted(nodes):
             if found := data_on(context, name):
@@ -322,9 +322,8 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     if own:
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
     allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
-    fixes = [
-        Fix(to_copy=talosctl_line(context, control_plane_addresses(context)[name], "patch", "machineconfig", "--patch", allow)) for name in refusing
-    ]
+    addresses = control_plane_addresses(context)
+    fixes = [Fix(to_copy=talosctl_line(context, addresses[name], "patch", "machineconfig", "--patch", allow)) for name in refusing]
     fixes.append(FileEdit(to_copy="# if a configuration has a KubeNodeConfig, remove the taint there instead"))
     return block(f"these control planes accept no Pods: {', '.join(refusing)}", fixes, **values)
 
@@ -343,10 +342,10 @@ def _etcd(context: Context) -> tuple[dict[str, bool], list[str]]:
     return members, answering
 
 
-def _list_members(context: Context, answering: Sequence[str]) -> str:
+def _list_members(context: Context, answering: Sequence[str]) -> Fix:
     """The command that lists the members, on a control plane that answers if there is one."""
     addresses = control_plane_addresses(context)
-    return talosctl_line(context, addresses.get(next(iter([*answering, *addresses]), ""), "ADDRESS"), "etcd", "members")
+    return Fix(to_copy=talosctl_line(context, addresses.get(next(iter([*answering, *addresses]), ""), "ADDRESS"), "etcd", "members"))
 
 
 @check(scenario="talos-member-down", reads=("target", "talos"), sources="facts/etcd#two-members")
@@ -359,7 +358,7 @@ def talos_etcd_is_healthy(context: Context) -> CheckResult:
     sick = sorted(name for name in names if members.get(name, True) or name not in answering)
     values: dict[str, Any] = {"value": len(names) - len(sick), "threshold": len(names), "cluster": "talos"}
     if sick or not names:
-        fix = Fix(to_copy=_list_members(context, answering))
+        fix = _list_members(context, answering)
         return block(f"these control planes of Talos do not work in its etcd: {', '.join(sick) or 'all'}", fix, **values)
     return ok(f"{len(names)} of {len(names)} members answer", **values)
 
@@ -372,7 +371,7 @@ def talos_etcd_has_3_of_3(context: Context) -> CheckResult:
     values = {"value": len(members) - len(missing), "threshold": _ETCD_SIZE, "cluster": "talos"}
     if len(members) != _ETCD_SIZE or missing:
         why = f"; not working: {', '.join(missing)}" if missing else ""
-        fix = Fix(to_copy=_list_members(context, answering))
+        fix = _list_members(context, answering)
         return block(f"the etcd of Talos has {count(len(members), 'member')}, not {_ETCD_SIZE}{why}", fix, **values)
     return ok(f"{_ETCD_SIZE} of {_ETCD_SIZE} members answer: {', '.join(sorted(members))}", **values)
 
@@ -401,8 +400,7 @@ def talos_keeps_quorum(context: Context) -> CheckResult:
         return _ends_cluster(context, name).changed(values=values)
     if len(working) < needed:
         silent = ", ".join(sorted({*others} - {*working}))
-        remedy = Fix(to_copy=_list_members(context, answering))
-        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", remedy, **values)
+        return block(f"without {name}, the etcd of Talos loses its quorum: {silent} does not answer", _list_members(context, answering), **values)
     return ok(f"{len(working)} of {len(others)} other members answer", **values)
 
 

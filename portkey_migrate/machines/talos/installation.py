@@ -120,7 +120,7 @@ def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
     card, is_patched = network.main_card(hardware, address), network.is_patched(node, plan)
     patch = f"configure it in a patch of {node.name} in phases/migration.yaml, or remove its addresses from the machine"
     if hardware.link_with(address) is None:
-        yield block(f"no link of {node.name} has its address {address}", "ip address show")
+        yield block(f"no link of {node.name} has its address {address}", Fix(to_copy="ip address show"))
     for link in network.not_reproduced(hardware, address):
         lost = f"Talos does not get the {link.kind} {link.name} of {node.name} ({', '.join(link.addresses)})"
         if link == hardware.link_with(address):
@@ -167,7 +167,7 @@ def _name_server(context: Context, plan: Plan, node: Node, address: str) -> Iter
         is_stopped = plan.all_at_once is not None or server == address or (context.machine is not None and context.machine.is_last_server)
         yield (block if is_stopped else warn)(
             f"the name server {server} is on K3s, and Talos cannot download its images while that is stopped",
-            "set another one in phases/migration.yaml: machines: {nameserver: ADDRESS}",
+            Fix("set another one in phases/migration.yaml", "machines: {nameserver: ADDRESS}"),
         )
 
 

@@ -251,18 +251,18 @@ def target_repository_is_its_own(context: Context) -> CheckResult:
 
 def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
     """The name of each ReplicationSource, with the HMACs of its repository paths on the source and on the target."""
-    namespaces = context.inventory.namespaces if context.inventory is not None else ("",)
+    inventory = context.inventory
+    namespaces = inventory.namespaces if inventory is not None else ("",)
     for replication_source in (one for namespace in namespaces for one in replication_sources(context, "source", namespace)):
         meta, secret = replication_source["metadata"], str(value_at(replication_source, SECRET_FIELD) or "")
-        inventory = context.inventory
-        if inventory is not None and not inventory.owns_whole_namespaces and f"{meta['namespace']}/{meta['name']}" not in inventory.backups:
+        if inventory is not None and not inventory.owns_whole_namespaces and name_of(replication_source) not in inventory.backups:
             continue  # it belongs to another app of the namespace
         source = _repository(context, "source", meta["namespace"], secret)
         on_target = context.get(Ref("target", "ReplicationSource", meta["namespace"], meta["name"])).object or {}
         named = value_at(on_target, SECRET_FIELD) or secret_on_target(context, meta["namespace"], secret)
         target = _repository(context, "target", meta["namespace"], str(named))
         if source and target:
-            yield f"{meta['namespace']}/{meta['name']}", source, target
+            yield name_of(replication_source), source, target
 
 
 @check(

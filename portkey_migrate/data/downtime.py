@@ -20,7 +20,7 @@ from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import as_in_a_plan, duration
+from portkey_migrate.core.text import as_in_a_plan, count, duration
 from portkey_migrate.data.copy.copies import TIMED, Pass, copies_of
 
 # ---- the estimate ----
@@ -94,10 +94,7 @@ def estimate(plan: Plan, volumes: Iterable[Mapping[str, Any]], *, has_backups: b
     parts = [
         Part("stop the apps", batches * _STOP),
         Part("export what has changed", _RESTORE * reading),
-        Part(
-            f"install Talos on {len(machines)} machine{'s' if len(machines) > 1 else ''}",
-            sum(_VM if one.vm else _MACHINE for one in machines) + _CLUSTER,
-        ),
+        Part(f"install Talos on {count(len(machines), 'machine')}", sum(_VM if node.vm else _MACHINE for node in machines) + _CLUSTER),
         Part("install what the apps need", commands),
         Part("restore the files", _RESTORE * reading),
         Part("start the apps", _START + (batches - 1) * (_BACKUP if has_backups else _START)),

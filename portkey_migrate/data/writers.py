@@ -323,9 +323,5 @@ def _running(context: Context, side: str) -> Iterator[tuple[str, str, str, Mappi
 
 def _claimed_shares(context: Context, side: str) -> dict[tuple[str, str], str]:
     """Namespace and name of each claim → its NFS folder."""
-    out = {}
-    for volume in context.list(side, "PersistentVolume"):
-        claim: Mapping[str, Any] | None = value_at(volume, "spec.claimRef")
-        if claim and (share := share_of(volume)):
-            out[str(claim.get("namespace")), str(claim.get("name"))] = share
-    return out
+    bound = ((value_at(volume, "spec.claimRef"), share_of(volume)) for volume in context.list(side, "PersistentVolume"))
+    return {(str(claim.get("namespace")), str(claim.get("name"))): share for claim, share in bound if claim and share}

@@ -28,15 +28,6 @@ from portkey_migrate.machines.nodes import NodeStep
 from portkey_migrate.traffic.answers.record import read_answers
 
 
-def _left_on_node(ref: Ref, context: Context) -> Observation:
-    """The Pods of a Talos node that is not Ready would never end. The rollback switches its machine off and deletes the Node, which removes them."""
-    if context.rolling_back and ref.system == "target":
-        node = context.get(Ref("target", "Node", "", ref.name)).object
-        if node is None or not is_node_ready(node):
-            return Observation({"pods": [], "blocked": [], "ending": []})
-    return context.get(ref)
-
-
 class _OfDrain(NodeStep):
     """Ends Pods of the node, one with each call."""
 
@@ -50,7 +41,12 @@ class _OfDrain(NodeStep):
         return Ref(self.side, "Drain", "", self.node)
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        return _left_on_node(ref, context)
+        """Pods of a Talos node that is not Ready would never end. The rollback switches its machine off and deletes the Node, which removes them."""
+        if context.rolling_back and ref.system == "target":
+            node = context.get(Ref("target", "Node", "", ref.name)).object
+            if node is None or not is_node_ready(node):
+                return Observation({"pods": [], "blocked": [], "ending": []})
+        return context.get(ref)
 
 
 class Drain(_OfDrain):
@@ -67,7 +63,7 @@ class Drain(_OfDrain):
         return {"pods": []}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        left = _left_on_node(change.ref, context).object or {}
+        left = self.observe(change.ref, context, attempted=True).object or {}
         if left["blocked"]:
             names = ", ".join(left["blocked"])
             remedy = Fix(to_copy=f"kubectl get pdb -n {shell_word(names.partition('/')[0])}")
@@ -99,7 +95,7 @@ class RestartPod(_OfDrain):
         return [("delete", Ref(self.side, "Pod", "", ""))]
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        blocked = (_left_on_node(change.ref, context).object or {})["blocked"]
+        blocked = (self.observe(change.ref, context, attempted=True).object or {})["blocked"]
         return not_yet(f"not restarted yet: {', '.join(blocked)}", Ref(self.side, "Drain", "", "")) if blocked else ok()
 
     def desired(self, observed: Observation, context: Context) -> Fields:
@@ -213,18 +209,15 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         return unknown("the node is not known here", cluster="both")
     # The node is in one of the clusters: a rollback drains it on the target.
     sides = [side for side in ("source", "target") if side in context.systems]
-    moving = [pod for side in sides for pod in pods_on(context, context.node.name, side)]
-    alone = sorted(name_of(pod) for pod in moving if not controller_of(pod))
+    moving = [(side, pod) for side in sides for pod in pods_on(context, context.node.name, side)]
+    alone = sorted(name_of(pod) for _, pod in moving if not controller_of(pod))
     values: dict[str, Any] = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
     if alone:
         namespace, _, name = alone[0].partition("/")
         remedy = Fix(to_copy=f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}")
         return block(f"no controller creates these Pods again: {', '.join(alone)}", remedy, **values)
     blocked = [
-        (side, pod)
-        for side in sides
-        for pod in pods_on(context, context.node.name, side)
-        if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
+        (side, pod) for side, pod in moving if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
     if not context.key and (protected := [pod for _, pod in blocked if is_of_longhorn(pod)]):
         deployments = (f"deploy/{labels_of(pod).get('app')}" for pod in protected)

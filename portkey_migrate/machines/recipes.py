@@ -64,8 +64,9 @@ def start_talos_iso(node: Node, machine: NodeInventory) -> list[Item]:
     return [Question(question)]
 
 
-def install(node: Node, machine: NodeInventory) -> Item:
-    return ReplaceK3s(node.name) if _destroys_k3s(node, machine) else ApplyConfig(node.name)
+def install(node: Node, machine: NodeInventory) -> list[Item]:
+    configure = ReplaceK3s(node.name) if _destroys_k3s(node, machine) else ApplyConfig(node.name)
+    return [MakeSecrets(), *start_talos_iso(node, machine), configure, Check("talos-runs-from-its-disk")]
 
 
 def start_k3s_disk(node: Node, machine: NodeInventory, *after_talos_stops: Item) -> list[Item]:
@@ -94,13 +95,7 @@ def convert(node: Node, machine: NodeInventory) -> Recipe:
         "drained": _empty(node, machine),
         "removed": _leave_k3s(node, machine),
         "detached": keep_k3s_disk(node, machine),
-        "installed": [
-            Check("k3s-disk-is-detached"),
-            MakeSecrets(),
-            *start_talos_iso(node, machine),
-            install(node, machine),
-            Check("talos-runs-from-its-disk"),
-        ],
+        "installed": [Check("k3s-disk-is-detached"), *install(node, machine)],
         "joined": join_talos(node, machine),
     }
 
@@ -150,18 +145,11 @@ def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:
     if machine.is_last_server:
         return [DisableK3s(name), StopK3s(name), *off[-1:]]
     again = [Check("node-disk-has-no-data"), Check("k3s-keeps-quorum")]  # a replica or a server can have failed during the drain
+    removed = [Check("k3s-member-is-removed")] if machine.etcd else []
     if machine.etcd and len(machine.other_servers) == 1:
         # With two members, etcd can remove one only while both run.
-        return [
-            *again,
-            DisableK3s(name),
-            KeepK3sStopped(name),
-            RemoveEtcdMember(name),
-            Check("k3s-member-is-removed"),
-            *off,
-            DeleteNode("source", name),
-        ]
-    removed = [Check("k3s-member-is-removed")] if machine.etcd else []
+        leave_etcd: list[Item] = [KeepK3sStopped(name), RemoveEtcdMember(name), *removed]
+        return [*again, DisableK3s(name), *leave_etcd, *off, DeleteNode("source", name)]
     return [*again, DisableK3s(name), *off, DeleteNode("source", name), *removed]
 
 
@@ -206,7 +194,7 @@ def convert_stopped(node: Node, machine: NodeInventory) -> Recipe:
     return {
         # A disk of Proxmox can be detached only from a machine that is off. For any other disk, the operator decides before K3s stops.
         "detached": [Check("everything-is-exported"), *([*stop, *disk] if node.vm else [*disk, *stop])],
-        "installed": [MakeSecrets(), *start_talos_iso(node, machine), install(node, machine), Check("talos-runs-from-its-disk")],
+        "installed": install(node, machine),
         "joined": join_talos(node, machine),
     }
 

@@ -50,13 +50,12 @@ class Ceph(System):
                 return Observation(None)
             return Observation({"address": ref.name}, "listed", ref.name) if _address(ref.name) in self._listed() else Observation(None)
         image, _, snapshot = ref.name.partition("@")
-        with self._json([*self._rbd, "snap", "ls", _image_spec(ref.namespace, image)], f"snapshots of {image}", may_be_gone=True) as snapshots:
+        with self._json(["snap", "ls", _image_spec(ref.namespace, image)], f"snapshots of {image}", may_be_gone=True) as snapshots:
             id_ = next((str(found["id"]) for found in snapshots if found["name"] == snapshot), "")
         return Observation({"name": snapshot}, id_, id_) if id_ else Observation(None)
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
-        argv = self._argv(change)
-        ran = self._run(argv, _TIMEOUT)
+        ran = self._run(self._argv(change), _TIMEOUT)
         if ran.code == 0:
             # The address identifies an entry, because no later client gets the same one. Ceph returns no id for a new snapshot.
             return change.ref.name if change.ref.kind == "Blocklist" else ""
@@ -68,17 +67,16 @@ class Ceph(System):
 
     def watchers(self, pool: str, image: str) -> Sequence[str]:
         """The addresses of the clients that have an image open."""
-        with self._json([*self._rbd, "status", _image_spec(pool, image)], f"watchers of {image}") as status:
+        with self._json(["status", _image_spec(pool, image)], f"watchers of {image}") as status:
             return [_address(watcher["address"]) for watcher in status["watchers"]]
 
     def image_id(self, pool: str, image: str) -> str:
-        with self._json([*self._rbd, "info", _image_spec(pool, image)], f"image {image}") as info:
+        with self._json(["info", _image_spec(pool, image)], f"image {image}") as info:
             return str(info["id"])
 
     def changed_bytes(self, pool: str, image: str, *, since: str) -> int:
         """An upper limit of what was written since a snapshot: an extent also counts if its bytes are equal (facts/ceph#measuring-changes)."""
-        argv = [*self._rbd, "diff", "--from-snap", _checked(since), _image_spec(pool, image)]
-        with self._json(argv, f"what was written to {image}") as extents:
+        with self._json(["diff", "--from-snap", _checked(since), _image_spec(pool, image)], f"what was written to {image}") as extents:
             return sum(int(extent["length"]) for extent in extents)
 
     def may_unlist(self) -> Authorization:
@@ -90,8 +88,8 @@ class Ceph(System):
 
     def manual_commands(self, change: Change) -> list[list[str]]:
         if change.ref.kind == "Blocklist":
-            return [list(self._argv(change)), [*self._ceph, "osd", "blocklist", "ls"]]
-        return [list(self._argv(change)), [*self._rbd, "snap", "ls", _image_spec(change.ref.namespace, change.ref.name.partition("@")[0])]]
+            return [self._argv(change), [*self._ceph, "osd", "blocklist", "ls"]]
+        return [self._argv(change), [*self._rbd, "snap", "ls", _image_spec(change.ref.namespace, change.ref.name.partition("@")[0])]]
 
     def _argv(self, change: Change) -> list[str]:
         if change.ref.kind == "Blocklist":
@@ -111,9 +109,9 @@ class Ceph(System):
             return {str(entry["addr"]) for entry in entries}
 
     @contextmanager
-    def _json(self, argv: Sequence[str], what: str, *, may_be_gone: bool = False) -> Iterator[Any]:
+    def _json(self, arguments: Sequence[str], what: str, *, may_be_gone: bool = False) -> Iterator[Any]:
         """The reply of `rbd`, for a block that parses it."""
-        ran = self._run([*argv[: len(self._rbd)], "--client-mount-timeout", CONNECT, *argv[len(self._rbd) :], "--format", "json"], _TIMEOUT)
+        ran = self._run([*self._rbd, "--client-mount-timeout", CONNECT, *arguments, "--format", "json"], _TIMEOUT)
         if may_be_gone and ran.code == errno.ENOENT and "error opening image" in ran.stderr:  # a deleted image has no snapshots
             ran = CommandResult(0, "[]", "")
         if ran.code:  # checked first: a command that fails can also print an empty list

@@ -252,10 +252,8 @@ def texts_in(value: Any) -> Iterator[str]:
 def status_in_history(lines: Iterable[str]) -> str:
     """The status in the output of `Installation.history`, which can also contain warnings. "": there is none."""
     for line in lines:
-        try:
+        with suppress(ValueError, LookupError, TypeError):
             return str(json.loads(line)[-1]["status"])
-        except (ValueError, LookupError, TypeError):
-            continue
     return ""
 
 

@@ -48,7 +48,6 @@ class Messenger:
         os.set_blocking(self._out, False)
         self._lock = threading.Lock()  # apps of a phase can move in parallel
         self._written, self._read = b"", b""  # what the process has not taken yet; the beginning of its next line
-        self._number = 0
         self._destinations: dict[int, str] = {}
         self._open: set[int] = set()  # messages that are being sent, and have no result yet
         self._put(dict(addresses))
@@ -56,8 +55,7 @@ class Messenger:
     def send(self, to: str, *, after: float = 0.0, **job: Any) -> int:
         """`after`: seconds in which `cancel` can still withdraw it. The end of the command also does."""
         with self._lock:
-            self._number += 1
-            number = self._number
+            number = len(self._destinations) + 1
             self._destinations[number] = to
             if not after:
                 self._open.add(number)

@@ -92,7 +92,8 @@ def rows_are_counted(context: Context) -> CheckResult:
     named = context.app.count if context.app is not None else {}
     if missing := [f"{one.file} of {one.member} has no line with {one.text}" for what, one in named.items() if not rows[what]]:
         return block("; ".join(missing), "correct `count` in phases/apps.yaml", cluster="source")
-    counted = f"{sum(rows.values())} rows in {count(len(rows), 'table')}" if inventory_of(context).databases else _numbers(rows)
+    each = listed([f"{number} {what}" for what, number in rows.items()], _SHOWN)
+    counted = f"{sum(rows.values())} rows in {count(len(rows), 'table')}" if inventory_of(context).databases else each
     return ok(counted, value=sum(rows.values()), rows=rows, cluster="source")
 
 
@@ -168,7 +169,3 @@ def as_counted(now: Mapping[str, int], before: Mapping[str, int]) -> dict[str, i
 def _server(table: str) -> str:
     """`MEMBER/CONTAINER` of a table, as `count_rows` names it."""
     return table.partition(" ")[0]
-
-
-def _numbers(rows: dict[str, int]) -> str:
-    return listed([f"{number} {what}" for what, number in rows.items()], _SHOWN)

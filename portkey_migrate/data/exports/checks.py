@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import platform
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
@@ -25,7 +26,7 @@ _SHOWN = 8
 @check(scenario="export-on-k3s", reads=("source",), sources="facts/restic#repositories")
 def exports_are_elsewhere(context: Context) -> CheckResult:
     """The repository for exports is on no machine that becomes a Talos machine, and is not served by K3s."""
-    place, own_name = exports_of(context).repository(), exports_of(context).own_machine()
+    place, own_name = exports_of(context).repository, platform.node()
     host = (urlsplit(place.removeprefix("rest:")).hostname or "").removeprefix("::ffff:")
     machines = {machine_address(node): str(node["metadata"]["name"]) for node in context.list("source", "Node")}
     machines |= {name: name for name in machines.values()}
@@ -61,7 +62,7 @@ def k3s_objects_are_exported(context: Context) -> CheckResult:
     try:
         found = context.get(Ref(EXPORTS, OBJECTS, "", "k3s")).object
     except Unreachable as error:
-        options = ["--repo", exports_of(context).repository(), "--password-file", exports_of(context).key()["file"]]
+        options = ["--repo", exports_of(context).repository, "--password-file", exports_of(context).key()["file"]]
         return block(f"{error.what}: {error.why}", Fix(to_copy=shell_line(["restic", "snapshots", *options])), cluster="source")
     if found is None:
         return block("the repository does not contain the objects of K3s", Fix(to_copy="migrate advance task export-k3s"), cluster="source")

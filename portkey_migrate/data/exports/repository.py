@@ -13,7 +13,6 @@ import fcntl
 import hashlib
 import json
 import os
-import platform
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -27,7 +26,7 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
 from portkey_migrate.core.errors import NoReply, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
-from portkey_migrate.core.ports import Clock, RunCommand, System
+from portkey_migrate.core.ports import Clock, CommandResult, RunCommand, System
 from portkey_migrate.systems.output import parsing
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
 
@@ -128,7 +127,7 @@ class Exports(HelperPods, System):
     ) -> None:
         """`files`: the folder with the password of the repository. `objects`: reads all objects of K3s."""
         super().__init__(systems, clock)
-        self._run, self._restic, self._repository, self._files = run, restic, repository, files
+        self._run, self._restic, self.repository, self._files = run, restic, repository, files
         self._new_password, self._objects, self._backup = new_password, objects, backup
 
     # ---- reads ----
@@ -138,8 +137,7 @@ class Exports(HelperPods, System):
             saved = self._snapshots(_HOST)
             return Observation({"saved": saved[-1]["tags"][0]}, saved[-1]["id"], saved[-1]["id"]) if saved else Observation(None)
         if ref.kind == HELPERS:
-            objects = left_by(ref)
-            left = any(self.systems[one.system].read(one).object is not None for one in objects)
+            left = any(self.systems[helper.system].read(helper).object is not None for helper in left_by(ref))
             return Observation({"exist": True} if left else None)
         job = Job.of(ref)
         pod = self.systems[job.side].read(job.pod)
@@ -152,25 +150,15 @@ class Exports(HelperPods, System):
 
     def objects(self) -> str:
         """The export of all objects of K3s."""
-        return self._command(["dump", "latest", "--host", _HOST, f"/{_FILE}"])
+        return _output_of_read(self._call(["dump", "latest", "--host", _HOST, f"/{_FILE}"]))
 
     def key(self) -> KeptFile:
         """The file with the password of the repository."""
-        digest, backup = self._files.digest(PASSWORD), self._backup
-        copied = bool(digest) and backup is not None and backup.digest(PASSWORD) == digest
-        copy = str(backup.file(PASSWORD)) if backup is not None else ""
-        return {"file": str(self._files.file(PASSWORD)), "exists": bool(digest), "copied": copied, "copy": copy}
+        return self._files.kept(PASSWORD, self._backup)
 
     def sizes(self) -> Sequence[BackupSize]:
         newest = {snapshot["hostname"]: snapshot for snapshot in self._snapshots("") if FIRST in (snapshot.get("tags") or ())}
         return [_size(snapshot) for snapshot in newest.values()]
-
-    def repository(self) -> str:
-        return self._repository
-
-    def own_machine(self) -> str:
-        """The name of the machine on which `migrate` runs."""
-        return platform.node()
 
     def version(self) -> str:
         """The version of restic on this machine; "" if there is none."""
@@ -191,14 +179,7 @@ class Exports(HelperPods, System):
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         if change.ref.kind == OBJECTS:
-            self._prepare()
-            tag = str((change.after or {})["saved"])
-            try:
-                text = self._objects()
-            except Unreachable as error:
-                raise SendRefused(0, "Unreachable", f"{error.what}: {error.why}") from None
-            self._command(["backup", "--json", "--stdin", "--stdin-filename", _FILE, "--host", _HOST, "--tag", tag], text, changes=True)
-            return tag
+            return self._save_objects(str((change.after or {})["saved"]))
         if change.after is None:
             objects = left_by(change.ref)
             if (ended := Job.of(change.ref)).copy != RESTORE:
@@ -211,8 +192,8 @@ class Exports(HelperPods, System):
         return ""
 
     def _start(self, job: Job, made_by: str, sent: Fields, token: str) -> None:
-        if self._repository.startswith("/"):
-            what = f"Pods cannot reach {self._repository}, a folder of this machine"
+        if self.repository.startswith("/"):
+            what = f"Pods cannot reach {self.repository}, a folder of this machine"
             raise SendRefused(
                 0, "Unreachable", f"{what}. `exports` in phases/migration.yaml needs a server, such as rest:http://192.168.1.5:8000/home"
             )
@@ -240,7 +221,8 @@ class Exports(HelperPods, System):
     def _content(self, job: Job, ref: Ref, sent: Fields) -> Fields:
         match ref.kind:
             case "Secret":
-                return {"stringData.RESTIC_REPOSITORY": self._repository, "stringData.RESTIC_PASSWORD": self._password()}
+                password = self._files.file(PASSWORD).read_text(encoding="utf-8")
+                return {"stringData.RESTIC_REPOSITORY": self.repository, "stringData.RESTIC_PASSWORD": password}
             case "PersistentVolumeClaim":
                 original = self.systems["source"].read(replace(ref, name=job.claim)).object
                 spec = {key: value_at(original, f"spec.{key}") for key in ("accessModes", "resources", "storageClassName")}
@@ -258,9 +240,6 @@ class Exports(HelperPods, System):
         return {_COPY: job.copy, **placed(spec, sent.get("place") or {})}
 
     # ---- restic ----
-
-    def _password(self) -> str:
-        return self._files.file(PASSWORD).read_text(encoding="utf-8")
 
     def _prepare(self) -> None:
         """Creates the repository and its password, unless they exist."""
@@ -298,29 +277,34 @@ class Exports(HelperPods, System):
         ran = self._call(["snapshots", "--json", *(["--host", host] if host else [])])
         if ran.code == _NO_REPOSITORY:
             return ()
-        if ran.code:
-            raise Unreachable("the repository for exports cannot be read", why=restic_message(ran.stderr))
         with parsing("the exports", "restic", ran.stdout):
-            return [dict(snapshot) for snapshot in json.loads(ran.stdout)]
+            return [dict(snapshot) for snapshot in json.loads(_output_of_read(ran))]
 
-    def _call(self, arguments: Sequence[str], stdin: str = "") -> Any:
-        place = ["--repo", self._repository, "--password-file", str(self._files.file(PASSWORD))]
-        ran = self._run([*self._restic, *arguments, *place], _SECONDS, stdin)
-        if (
-            ran.code and "Fatal" not in ran.stderr and arguments[0] not in ("backup", "init")
-        ):  # one lost connection does not mean that the server is gone
-            ran = self._run([*self._restic, *arguments, *place], _SECONDS, stdin)
-        return ran
+    def _call(self, arguments: Sequence[str], stdin: str = "") -> CommandResult:
+        """A read is repeated, because one lost connection does not mean that the server is gone."""
+        command = [*self._restic, *arguments, "--repo", self.repository, "--password-file", str(self._files.file(PASSWORD))]
+        ran = self._run(command, _SECONDS, stdin)
+        is_lost_read = ran.code and "Fatal" not in ran.stderr and arguments[0] not in ("backup", "init")
+        return self._run(command, _SECONDS, stdin) if is_lost_read else ran
 
-    def _command(self, arguments: Sequence[str], stdin: str = "", *, changes: bool = False) -> str:
-        ran = self._call(arguments, stdin)
+    def _save_objects(self, tag: str) -> str:
+        self._prepare()
+        try:
+            text = self._objects()
+        except Unreachable as error:
+            raise SendRefused(0, "Unreachable", f"{error.what}: {error.why}") from None
+        ran = self._call(["backup", "--json", "--stdin", "--stdin-filename", _FILE, "--host", _HOST, "--tag", tag], text)
         if ran.code == 0:
-            return str(ran.stdout)
-        if not changes:
-            raise Unreachable("the repository for exports cannot be read", why=restic_message(ran.stderr))
+            return tag
         if "Fatal" not in ran.stderr:  # it was killed, or the connection has broken
             raise NoReply("restic has ended without a result")
         raise SendRefused(ran.code, "restic", restic_message(ran.stderr))
+
+
+def _output_of_read(ran: CommandResult) -> str:
+    if ran.code:
+        raise Unreachable("the repository for exports cannot be read", why=restic_message(ran.stderr))
+    return ran.stdout
 
 
 def exports_of(context: Context) -> Exports:

@@ -10,6 +10,7 @@ from importlib.resources import files
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.workloads.in_containers import exec_in
+from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import value_at
@@ -60,8 +61,10 @@ class Container:
             folder, is_written = f"/{mount['mountPath'].strip('/')}", mount["name"] in ending and not mount.get("readOnly")
             self.mounts[folder] = Mount(folder, EMPTY_DIR, mount["name"]) if is_written else Mount(folder)
         self.empty_dirs = [mount for mount in self.mounts.values() if mount.kind == EMPTY_DIR]
-        ready = [condition for condition in value_at(self.pod, "status.conditions") or () if condition["type"] == "Ready"]
-        start_up = _seconds(ready[0].get("lastTransitionTime")) - self.started if ready else 0
+        claims = {volume["name"] for volume in self.pod["spec"].get("volumes") or () if "persistentVolumeClaim" in volume}
+        self.claim_mounts = [mount for mount in self.spec.get("volumeMounts") or () if mount["name"] in claims]
+        ready = condition_of(self.pod, "Ready")
+        start_up = _seconds(ready.get("lastTransitionTime")) - self.started if ready else 0
         self._end_of_start = self.started + _SHORTEST_START + min(max(start_up, 0), _LONGEST_START)
 
     def in_container(self, context: Context, other: str = "") -> list[str]:
@@ -106,9 +109,8 @@ class Container:
 
     def _passed_on(self) -> list[str]:
         """The folders of the claims that a Pod with another name gets next."""
-        claims = {volume["name"] for volume in self.pod["spec"].get("volumes") or () if "persistentVolumeClaim" in volume}
-        mounts = self.spec.get("volumeMounts") or () if owner_of(self.pod)[0] in ("Deployment", "DaemonSet") else ()
-        return [mount["mountPath"] for mount in mounts if mount["name"] in claims and not mount.get("readOnly")]
+        mounts = self.claim_mounts if owner_of(self.pod)[0] in ("Deployment", "DaemonSet") else ()
+        return [mount["mountPath"] for mount in mounts if not mount.get("readOnly")]
 
     def _would_be_lost(self, file: File) -> bool:
         """A new Pod gets again what has come with the image or from an init container."""

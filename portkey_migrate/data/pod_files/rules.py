@@ -38,21 +38,16 @@ def judge(container: Container, file: File) -> Verdict:
     if _DATABASE_FILE.search(file.path) or _is_in_own_folder(container, file):
         return "data"
     if file.path.endswith(".rdb"):  # Redis saves this snapshot by default, also if it is only a cache
-        return "data" if _mounts_a_claim(container) else "doubtful"
+        return "data" if container.claim_mounts else "doubtful"
     is_at_data_place = is_data_volume(mount) or folder.split("/")[1] in _DATA_WORDS
     # An app that finds its data in a claim takes itself for installed, so its next start need not write what the first one did.
-    is_written_again = container.is_from_start(file) and not (_mounts_a_claim(container) and _DATA_WORDS & {*folder.split("/")})
+    is_written_again = container.is_from_start(file) and not (container.claim_mounts and _DATA_WORDS & {*folder.split("/")})
     is_rendered = not is_at_data_place and (is_written_again or "etc" in folder.split("/"))
     if is_synced(container, mount):
         return "no data"
     if is_rendered:  # the next start would make another key
         return "doubtful" if _KEY_FILE.search(basename(file.path)) else "no data"
     return "data" if mount.kind != OWN_FILES or data_folder(folder) else "doubtful"
-
-
-def _mounts_a_claim(container: Container) -> bool:
-    claims = {volume["name"] for volume in container.pod["spec"].get("volumes") or () if "persistentVolumeClaim" in volume}
-    return any(used["name"] in claims for used in container.spec.get("volumeMounts") or ())
 
 
 def _is_in_own_folder(container: Container, file: File) -> bool:

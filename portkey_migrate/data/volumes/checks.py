@@ -63,12 +63,11 @@ def volume_is_retained(context: Context) -> CheckResult:
 )
 def target_claim_leaves_its_volume(context: Context) -> CheckResult:
     """The volume of the app's claim on the target has the reclaim policy Retain, so deleting the claim does not delete the image."""
-    inventory = inventory_of(context)
-    for volume in inventory.reused:
+    for volume in inventory_of(context).reused:
         claim = context.get(Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
-        name = str(value_at(claim or {}, "spec.volumeName") or volume.volume)
+        name = str(value_at(claim, "spec.volumeName") or volume.volume)
         persistent_volume = context.get(Ref("target", "PersistentVolume", "", name)).object
-        policy = value_at(persistent_volume or {}, POLICY)
+        policy = value_at(persistent_volume, POLICY)
         if persistent_volume is not None and policy != "Retain":
             patch = Fix(to_copy=f"kubectl --context TARGET patch pv {shell_word(name)} -p {shell_word(_RETAIN)}")
             why = f"PersistentVolume {name} on the target has the reclaim policy {policy}: deleting its claim would also delete the source's image"
@@ -97,9 +96,9 @@ def claim_is_bound(context: Context) -> CheckResult:
     volumes = _with_claims(context)
     for volume in volumes:
         claim = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim))
-        holder = value_at(_pv(context, "source", volume) or {}, "spec.claimRef.uid")
-        phase = value_at(claim.object or {}, "status.phase")
-        if phase != "Bound" or value_at(claim.object or {}, "spec.volumeName") != volume.volume or holder != claim.uid:
+        holder = value_at(_pv(context, "source", volume), "spec.claimRef.uid")
+        phase = value_at(claim.object, "status.phase")
+        if phase != "Bound" or value_at(claim.object, "spec.volumeName") != volume.volume or holder != claim.uid:
             wrong.append(
                 f"{volume.claim}: {phase or 'does not exist'}, volume {volume.volume} is bound to {f'claim uid {holder}' if holder else 'no claim'}"
             )
@@ -178,7 +177,7 @@ def same_ceph(context: Context) -> CheckResult:
         if classes[1] is None:
             problems.append(f"StorageClass {volume.storage_class} is not on the target")
             continue
-        csi = value_at(_pv(context, "source", volume) or {}, "spec.csi") or {}
+        csi = value_at(_pv(context, "source", volume), "spec.csi") or {}
         keys = ("clusterID", "pool" if volume.image else "fsName")
         expected = {"provisioner": csi.get("driver"), **{key: value_at(csi, f"volumeAttributes.{key}") for key in keys}}
         actual = {"provisioner": classes[1].get("provisioner"), **{key: value_at(classes[1], f"parameters.{key}") for key in keys}}
@@ -233,7 +232,7 @@ def _monitors(context: Context, side: str) -> set[str]:
     """The addresses of the monitors that Rook uses. Empty if they are not known."""
     if not (namespace := rook_namespace(context)):
         return set()
-    data = str(value_at(context.get(Ref(side, "ConfigMap", namespace, ROOK_MONITORS)).object or {}, "data.data") or "")
+    data = str(value_at(context.get(Ref(side, "ConfigMap", namespace, ROOK_MONITORS)).object, "data.data") or "")
     return {entry.partition("=")[2] for entry in data.split(",") if "=" in entry}
 
 

@@ -7,12 +7,13 @@ that stops all apps runs them for every machine of the plan.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import wraps
 from ipaddress import ip_address
 from typing import ClassVar
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.nodes.k3s_servers import machine_of, ready_servers, service_of
-from portkey_migrate.core.checks import check
+from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
@@ -185,13 +186,18 @@ _BY_HAND = (
 )
 
 
-def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult]) -> CheckResult:
-    """The result for the node of the context, or the first failure among the machines of the plan that still run K3s."""
-    if context.node is not None:
-        return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
-    nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.migration.reached(f"node/{node.name}", "removed")]
-    failures = (result for node in nodes if not (result := look(context, node)).passes)
-    return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
+def _of_each_machine(look: Callable[[Context, Node], CheckResult]) -> CheckFunction:
+    """The check has the result for the node of the context, or the first failure among the machines of the plan that still run K3s."""
+
+    @wraps(look)
+    def check_all(context: Context) -> CheckResult:
+        if context.node is not None:
+            return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
+        nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.migration.reached(f"node/{node.name}", "removed")]
+        failures = (result for node in nodes if not (result := look(context, node)).passes)
+        return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
+
+    return check_all
 
 
 @check(
@@ -199,12 +205,9 @@ def _of_machines(context: Context, look: Callable[[Context, Node], CheckResult])
     reads=("source", "hosts"),
     sources="facts/k3s#commands-on-a-machine, facts/k3s#options-of-the-service",
 )
-def k3s_service_can_be_controlled(context: Context) -> CheckResult:
+@_of_each_machine
+def k3s_service_can_be_controlled(context: Context, node: Node) -> CheckResult:
     """Commands run as root on the machine, one systemd unit runs K3s, and a server can be told where to join again."""
-    return _of_machines(context, _service)
-
-
-def _service(context: Context, node: Node) -> CheckResult:
     host = machine_of(context, node.name)
     reason, fix = hosts_of(context).obstacle(host, timeout=_TIMEOUT)
     if reason:
@@ -247,12 +250,9 @@ def k3s_api_is_elsewhere(context: Context) -> CheckResult:
     reads=("proxmox",),
     sources="facts/proxmox#protection, facts/proxmox#high-availability, facts/proxmox#passed-through-devices",
 )
-def vm_can_be_changed(context: Context) -> CheckResult:
+@_of_each_machine
+def vm_can_be_changed(context: Context, node: Node) -> CheckResult:
     """Proxmox lets the token detach and attach the disks of the VM, and shuts it down without cutting its power."""
-    return _of_machines(context, _vm)
-
-
-def _vm(context: Context, node: Node) -> CheckResult:
     vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if not vm:  # `vm-is-the-machine` reports one that is missing
         return ok("the machine is not a VM of Proxmox", cluster="proxmox")
@@ -272,12 +272,9 @@ def _vm(context: Context, node: Node) -> CheckResult:
 
 
 @check(scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/talos#architectures, facts/proxmox#uefi")
-def machine_firmware_fits(context: Context) -> CheckResult:
+@_of_each_machine
+def machine_firmware_fits(context: Context, node: Node) -> CheckResult:
     """The processor and the firmware of the machine start the Talos ISO, and K3s again after a rollback."""
-    return _of_machines(context, _firmware)
-
-
-def _firmware(context: Context, node: Node) -> CheckResult:
     if (machine := machine_of(context, node.name)).endswith("@"):
         return block(f"K3s has no node {node.name}", "correct `nodes` in phases/migration.yaml", cluster="source")
     printed = hosts_of(context).output(machine, f"{_FIRMWARE}; {_BOARD}")

@@ -194,7 +194,7 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
 @check(scenario="app-left-on-k3s", sources="facts/k3s#the-last-server")
 def everything_has_moved(context: Context) -> CheckResult:
     """Every app and every machine of the plan has moved, so nothing needs the disks of K3s any more."""
-    wanted = {**dict.fromkeys((f"app/{name}" for name in context.plan.apps), "committed"), **_nodes(context.plan)}
+    wanted = {f"app/{name}": "committed" for name in context.plan.apps} | {f"node/{name}": "joined" for name in context.plan.nodes}
     left = [subject for subject, state in wanted.items() if not context.migration.reached(subject, state)]
     if left:
         return block(f"not moved yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate status"), value=len(left), threshold=0, cluster="source")
@@ -203,7 +203,3 @@ def everything_has_moved(context: Context) -> CheckResult:
     named = f"They can have the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
     values = {"value": 0, "threshold": 0, "cluster": "source", **({FOR_THE_QUESTION: named} if given_up else {})}
     return ok("all apps and machines of the plan have moved", **values)
-
-
-def _nodes(plan: Plan) -> dict[str, str]:
-    return dict.fromkeys((f"node/{name}" for name in plan.nodes), "joined")

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from portkey_migrate.apps.nodes.k3s_servers import machine_of
+from portkey_migrate.apps.storage.nfs import overlap
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import KURED_LOCK, is_kured
@@ -77,15 +78,15 @@ def proxmox_has_room(context: Context) -> CheckResult:
     if not host:
         return ok("the machine is not a VM of Proxmox", cluster="proxmox")
     storage, needed = node.machine.storage, node.machine.disk * GIB
-    space = proxmox_of(context).storage(host, storage)
-    values: dict[str, Any] = {"value": f"{space.get('free', 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
-    if not space:
+    space = proxmox_of(context).free_storage(host, storage)
+    values: dict[str, Any] = {"value": f"{(space or 0) // GIB} GiB", "threshold": f"{node.machine.disk} GiB", "cluster": "proxmox"}
+    if space is None:
         return block(f"{host} has no storage {storage}", Fix("set in phases/migration.yaml", "target: {machines: {storage: …}}"), **values)
-    if space["free"] < needed:
+    if space < needed:
         fix = Fix(to_copy=f"pvesm status # on {host}")
         return block(f"{storage} on {host} has {values['value']} free, and the new disk needs {values['threshold']}", fix, **values)
     if node.new is not None:
-        free = proxmox_of(context).memory(host)["free"]
+        free = proxmox_of(context).free_memory(host)
         if free < node.new["memory"] * MIB:
             return block(f"{host} has {free // MIB} MiB of memory free, and the VM needs {node.new['memory']} MiB", Fix(to_copy="free -m"), **values)
     return ok(f"{storage} on {host} has {values['value']} free", **values)
@@ -174,11 +175,5 @@ def missing_privileges(needed: Iterable[str], granted: Mapping[str, Iterable[str
     return [
         privilege
         for privilege in needed
-        if not any(privilege in some for path, some in granted.items() if _overlap(path, PRIVILEGE_PATHS[privilege.partition(".")[0]]))
+        if not any(privilege in some for path, some in granted.items() if overlap(f":{path}", f":{PRIVILEGE_PATHS[privilege.partition('.')[0]]}"))
     ]
-
-
-def _overlap(first: str, second: str) -> bool:
-    """Whether one of two paths contains the other."""
-    shorter, longer = sorted((f"{first.rstrip('/')}/", f"{second}/"), key=len)
-    return longer.startswith(shorter)

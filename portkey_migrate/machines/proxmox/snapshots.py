@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import lineage_of, own_snapshots, transition_number
 from portkey_migrate.core.errors import Blocked, Usage
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.items import Item, Recipe, undo
+from portkey_migrate.core.items import Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
 from portkey_migrate.core.recipes import Method
@@ -67,11 +67,8 @@ class DropOldSnapshot(Step):
 
     def ref(self, context: Context) -> Ref:
         names = [snapshot["name"] for snapshot in context.list(SYSTEM, KIND, str(self.vm))]
-        older = [
-            name
-            for name in own_snapshots(names)
-            if lineage_of(name) == lineage_of(context.key) and transition_number(name) < transition_number(context.key)
-        ]
+        of_journal = (name for name in own_snapshots(names) if lineage_of(name) == lineage_of(context.key))
+        older = [name for name in of_journal if transition_number(name) < transition_number(context.key)]
         # Without an older snapshot, a name that does not exist: then there is nothing to delete.
         return Ref(SYSTEM, KIND, str(self.vm), min(older, key=transition_number) if older else f"{context.key}-none")
 
@@ -119,12 +116,8 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     for name, vm in context.plan.vms.items():
         is_needed = name not in new_nodes or context.node is None  # the conversion of a node needs only snapshots of K3s
         if str(vm) in vms and is_needed:
-            made = [
-                snapshot
-                for snapshot in context.list("proxmox", "Snapshot", str(vm))
-                if own_snapshots([snapshot["name"]]) and not snapshot.get("snapstate")
-            ]
-            times = [datetime.fromtimestamp(int(snapshot["snaptime"]), tz=UTC) for snapshot in made]
+            complete = (snapshot for snapshot in context.list(SYSTEM, KIND, str(vm)) if not snapshot.get("snapstate"))
+            times = [datetime.fromtimestamp(int(snapshot["snaptime"]), tz=UTC) for snapshot in complete if own_snapshots([snapshot["name"]])]
             out[name] = max(times, default=None)
     if not out:
         values = {"value": 0, "threshold": len(context.plan.vms), "cluster": "proxmox"}
@@ -200,8 +193,7 @@ def only_own_snapshots_hold_k3s_disks(context: Context) -> CheckResult:
 
 
 def take_snapshots(task: Task, inventory: None) -> Recipe:
-    new: list[Item] = [VmSnapshot(vm) for vm in task.vms]
-    return {"done": [*new, *(DropOldSnapshot(vm) for vm in task.vms)]}
+    return {"done": [*map(VmSnapshot, task.vms), *map(DropOldSnapshot, task.vms)]}
 
 
 def undo_snapshots(task: Task, inventory: None) -> Recipe:

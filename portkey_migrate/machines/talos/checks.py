@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -10,6 +10,7 @@ from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Ref, value_at
@@ -143,15 +144,10 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     if not wanted:
         return unknown(f"the MAC address of {name} is not known", Fix("add it to the node in phases/migration.yaml", "mac: ADDRESS"), **values)
     if wanted not in macs:
-        owner = _owner(context, macs)
+        owner = next((other.name for other in context.plan.nodes.values() if mac_of(context, other) in macs), "a machine that is not in the plan")
         return block(f"the machine at {address} is {owner}, not {name}: it has the MAC address {', '.join(macs)} and not {wanted}",
                      f"give {name} the address {address}, and the other machine its own", **values)  # fmt: skip
     return ok(f"{name} waits for its configuration at {address}", **values)
-
-
-def _owner(context: Context, macs: Sequence[str]) -> str:
-    """The node with one of these MAC addresses."""
-    return next((node.name for node in context.plan.nodes.values() if mac_of(context, node) in macs), "a machine that is not in the plan")
 
 
 @check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
@@ -318,8 +314,7 @@ def control_planes_accept_pods(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(nodes) - len(refusing), "threshold": len(nodes), "cluster": "target"}
     if not refusing:
         return ok(f"{count(len(nodes), 'control plane accepts', 'control planes accept')} Pods", **values)
-    own = all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing)
-    if own:
+    if all(name in context.plan.nodes and context.plan.nodes[name].config for name in refusing):
         return warn(f"your own machine configuration keeps Pods away from {', '.join(refusing)}", **values)
     allow = '{"cluster": {"allowSchedulingOnControlPlanes": true}}'
     addresses = control_plane_addresses(context)
@@ -449,8 +444,7 @@ def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:
         if is_node_ready(node):  # a machine that was converted can be listed in both clusters for some minutes
             yield from ((address, f"node {node['metadata']['name']}") for address in addresses_of(node))
     for service in context.list(side, "Service"):
-        meta: Mapping[str, Any] = service["metadata"]
-        yield from ((address, f"Service {meta['namespace']}/{meta['name']}") for address in published_addresses(service))
+        yield from ((address, f"Service {name_of(service)}") for address in published_addresses(service))
 
 
 def _kube_vip(context: Context) -> Iterator[tuple[str, str]]:

@@ -25,7 +25,7 @@ from portkey_migrate.systems.talos.api import talos_of
 
 # ---- the etcd member of a machine that does not answer (facts/talos#removing-a-member) ----
 
-CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
+CONTROL_PLANE_LABEL = k3s_servers.CONTROL_PLANE
 
 
 def member_at(context: Context, name: str, address: str, control_planes: Sequence[str]) -> dict[str, str] | None:

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import partial, wraps
 from pathlib import Path
 from typing import Any
 
 from portkey_migrate.apps.fence_policy import TEMPLATES
 from portkey_migrate.apps.nodes import k3s_servers
 from portkey_migrate.apps.nodes.k3s_servers import service_of
-from portkey_migrate.core.checks import check
+from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
@@ -41,15 +41,17 @@ _NAME_A_TIME_SERVER = file_lines(
 )
 
 
-def each_machine(context: Context, judge: Callable[[Plan, Node, str, Hardware], Iterator[CheckResult]]) -> CheckResult:
-    """The worst of the results that `judge` yields for the plan, a node, its address and its hardware."""
-    results: list[CheckResult] = []
-    for node, address, hardware in _machines(context):
-        if hardware.unread:
-            results.append(unknown(hardware.unread, Fix(to_copy="migrate doctor")))
-        else:
-            results += judge(context.plan, node, address, hardware)
-    return worst_of(results, skip("no machine of K3s was read"))
+def _of_each_machine(judge: Callable[[Context, Node, str, Hardware], Iterator[CheckResult]]) -> CheckFunction:
+    """The check has the worst of the results that `judge` yields for each node, its address and its hardware."""
+
+    @wraps(judge)
+    def check_all(context: Context) -> CheckResult:
+        results: list[CheckResult] = []
+        for node, address, hardware in _machines(context):
+            results += [unknown(hardware.unread, Fix(to_copy="migrate doctor"))] if hardware.unread else judge(context, node, address, hardware)
+        return worst_of(results, skip("no machine of K3s was read"))
+
+    return check_all
 
 
 def _machines(context: Context) -> Iterator[tuple[Node, str, Hardware]]:
@@ -78,21 +80,18 @@ def addresses_of_k3s(context: Context) -> set[str]:
     reads=("hosts",),
     sources="facts/talos#the-right-disk",
 )
-def disk_for_talos_is_certain(context: Context) -> CheckResult:
+@_of_each_machine
+def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """The disk that Talos will erase is known, and can be told from the other disks of the machine."""
-
-    def judge(plan: Plan, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
-        if node.vm:
-            yield ok(f"{node.name} gets a new disk")
-            return
-        try:
-            disks = install_disk.chosen(hardware, node, install_disk.own_install(node, plan.home))
-        except Blocked as error:
-            yield block(error.what, error.why)
-        else:
-            yield ok(f"Talos will erase {' or '.join(map(str, disks))} of {node.name}")
-
-    return each_machine(context, judge)
+    if node.vm:
+        yield ok(f"{node.name} gets a new disk")
+        return
+    try:
+        disks = install_disk.chosen(hardware, node, install_disk.own_install(node, context.plan.home))
+    except Blocked as error:
+        yield block(error.what, error.why)
+    else:
+        yield ok(f"Talos will erase {' or '.join(map(str, disks))} of {node.name}")
 
 
 @check(
@@ -100,20 +99,17 @@ def disk_for_talos_is_certain(context: Context) -> CheckResult:
     reads=("hosts", "source"),
     sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers",
 )
-def network_fits_talos(context: Context) -> CheckResult:
+@_of_each_machine
+def network_fits_talos(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """Talos can get the network and the time servers that the machine has, and the addresses of the plan fit it."""
-
-    def judge(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-        yield from _time_servers(context, plan, node, hardware)
-        if node.config:
-            yield skip(f"your own machine configuration has the network of {node.name}")
-            return
-        yield from _links(plan, node, address, hardware)
-        for problem in address_problems(plan, node, network.with_prefix(hardware, address) or address):
-            yield block(problem, "correct it in phases/migration.yaml")
-        yield from _name_server(context, plan, node, address)
-
-    return each_machine(context, judge)
+    yield from _time_servers(context, node, hardware)
+    if node.config:
+        yield skip(f"your own machine configuration has the network of {node.name}")
+        return
+    yield from _links(context.plan, node, address, hardware)
+    for problem in address_problems(context.plan, node, network.with_prefix(hardware, address) or address):
+        yield block(problem, "correct it in phases/migration.yaml")
+    yield from _name_server(context, node, address)
 
 
 def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
@@ -145,9 +141,9 @@ def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
 
 
-def _time_servers(context: Context, plan: Plan, node: Node, hardware: Hardware) -> Iterator[CheckResult]:
+def _time_servers(context: Context, node: Node, hardware: Hardware) -> Iterator[CheckResult]:
     servers = ", ".join(hardware.time_servers)
-    if sets_time(documents_of(node, plan)):
+    if sets_time(documents_of(node, context.plan)):
         return
     if node.config:
         yield from [warn(f"{node.config} lacks the time servers of {node.name}: {servers}", "add a TimeSyncConfig to it")] if servers else ()
@@ -160,11 +156,11 @@ def _time_servers(context: Context, plan: Plan, node: Node, hardware: Hardware) 
         yield ok(f"{node.name} keeps the time servers {servers}")
 
 
-def _name_server(context: Context, plan: Plan, node: Node, address: str) -> Iterator[CheckResult]:
+def _name_server(context: Context, node: Node, address: str) -> Iterator[CheckResult]:
     """Talos needs it to download its images."""
     server = node.machine.nameserver
     if server and server in addresses_of_k3s(context):
-        is_stopped = plan.all_at_once is not None or server == address or (context.machine is not None and context.machine.is_last_server)
+        is_stopped = context.plan.all_at_once is not None or server == address or (context.machine is not None and context.machine.is_last_server)
         yield (block if is_stopped else warn)(
             f"the name server {server} is on K3s, and Talos cannot download its images while that is stopped",
             Fix("set another one in phases/migration.yaml", "machines: {nameserver: ADDRESS}"),
@@ -194,7 +190,7 @@ def talos_secrets_fit(context: Context) -> CheckResult:
             owner = f"your own machine configuration {next(iter(own))}" if own else "the Talos cluster that exists already"
             return block(f"`migrate` lacks the secrets of {owner}, and could not reach a machine after its installation", fix, cluster="talos")
         return ok("the secrets are made before the first machine is installed", cluster="talos")
-    if other := [name for name, authority in authorities.items() if authority != secrets["authority"]]:
+    if other := [name for name, authority in authorities.items() if authority != talos_of(context).authority()]:
         return block(f"{', '.join(other)} was made from other secrets than {secrets['file']}", fix, cluster="talos")
     for name, address in control_plane_addresses(context).items() if context.has_target else ():
         if talos_of(context).machine(address).get("foreign"):
@@ -280,25 +276,22 @@ _Settings = dict[tuple[str, str], list[str]]
 
 
 @check(real_case="test_host_settings.py::test_registries", reads=("hosts", "source"), sources="facts/k3s#registries")
-def talos_gets_the_registries(context: Context) -> CheckResult:
+@_of_each_machine
+def talos_gets_the_registries(context: Context, node: Node, address: str, _hardware: Hardware) -> Iterator[CheckResult]:
     """Your patches give Talos each mirror, login and certificate of K3s' registries.yaml that an image in use needs."""
-
-    def judge(plan: Plan, node: Node, address: str, _hardware: Hardware) -> Iterator[CheckResult]:
-        file, machine = service_of(context, node.name).registries_file, f"{node.name}@{address}"
-        found = read_mappings(lambda line: hosts_of(context).output(machine, line), node.name, file)
-        old, new = _settings(found.get(file)), _of_talos(documents_of(node, plan))
-        for host in _hosts_in_use(context, installer_of(node, plan).image) if old else ():
-            asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]
-            for kind, name in [(_MIRROR, host), *((kind, name) for name in asked for kind in _KINDS.values())]:
-                if _lookup(old, kind, name) is not None and _lookup(new, kind, name) is None:
-                    fix = f"add it to a file in `patches` of the plan (docs/machines.md#registries), or remove from {file} what no image needs"
-                    yield block(f"{node.name} needs a {kind} named {name}", fix)
-            for name in asked:
-                if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):
-                    yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while that is stopped")
-        yield ok(f"Talos lacks nothing of {file}")
-
-    return each_machine(context, judge)
+    file, machine = service_of(context, node.name).registries_file, f"{node.name}@{address}"
+    found = read_mappings(lambda line: hosts_of(context).output(machine, line), node.name, file)
+    old, new = _settings(found.get(file)), _of_talos(documents_of(node, context.plan))
+    for host in _hosts_in_use(context, installer_of(node, context.plan).image) if old else ():
+        asked = [host, *(_lookup(new, _MIRROR, host) or _lookup(old, _MIRROR, host) or ())]
+        for kind, name in [(_MIRROR, host), *((kind, name) for name in asked for kind in _KINDS.values())]:
+            if _lookup(old, kind, name) is not None and _lookup(new, kind, name) is None:
+                fix = f"add it to a file in `patches` of the plan (docs/machines.md#registries), or remove from {file} what no image needs"
+                yield block(f"{node.name} needs a {kind} named {name}", fix)
+        for name in asked:
+            if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):
+                yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while that is stopped")
+    yield ok(f"Talos lacks nothing of {file}")
 
 
 def _hosts_in_use(context: Context, installer: str) -> list[str]:

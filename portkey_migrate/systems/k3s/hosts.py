@@ -25,6 +25,7 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
+from operator import itemgetter
 from typing import Any, NamedTuple, cast
 
 from portkey_migrate.core.cluster.context import Context
@@ -218,7 +219,7 @@ class Hosts:
     def _server(self, machine: Machine) -> K3sService:
         """The service of a K3s server, for its paths. It is read once."""
         if machine not in self._servers:
-            self._servers[machine] = read_service(partial(self._output, machine), machine.name, "server")
+            self._servers[machine] = self.service(str(machine), role="server")
         return self._servers[machine]
 
     def _units(self, machine: Machine, names: Sequence[str]) -> dict[str, dict[str, Any]]:
@@ -256,20 +257,16 @@ class Hosts:
             yield base64.b64decode(self._output(machine, f"dd if={path} bs={BLOCK} skip={number} count=1 status=none | base64 -w 0"))
 
     def _snapshot(self, machine: Machine, key: str) -> dict[str, str] | None:
-        """The newest snapshot that a transition has made."""
-        mine = [one for one in self._snapshots(machine) if one["file"].startswith(f"{key}-")]
-        return max(mine, key=lambda one: one["created"], default=None)
-
-    def _snapshots(self, machine: Machine) -> builtins.list[dict[str, str]]:
-        """The usable snapshots on this machine. K3s lists those of all servers."""
+        """The newest usable snapshot that a transition has made on this machine. K3s lists those of all servers."""
         listing = self._output(machine, _snapshot_command(self._server(machine), "list --output json"))
         with parsing(f"the etcd snapshots of {machine.name}", "k3s", listing):
             found = [(snapshot["spec"], snapshot["status"]) for snapshot in json.loads(listing or "{}").get("items") or ()]
-            return [
+            usable = [
                 {"file": spec["snapshotName"], "path": spec["location"].removeprefix("file://"), "created": status["creationTime"]}
                 for spec, status in found
                 if spec["nodeName"] == machine.name and spec["location"].startswith("file://") and status.get("readyToUse")
             ]
+        return max((snapshot for snapshot in usable if snapshot["file"].startswith(f"{key}-")), key=itemgetter("created"), default=None)
 
 
 def hosts_of(context: Context) -> Hosts:

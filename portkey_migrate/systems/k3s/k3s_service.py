@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import is_plain, listed
 from portkey_migrate.systems.output import not_understood, parsing
 
@@ -85,9 +86,7 @@ def show_units(read: Read, names: Sequence[str], properties: Sequence[str]) -> d
     text = read(f"systemctl show {' '.join(names)} --property={','.join(properties)}") if names else ""
     blocks = [block for block in text.split("\n\n") if block.strip()]
     for block in blocks:
-        values: dict[str, list[str]] = {}
-        for key, _, value in (line.partition("=") for line in block.splitlines()):
-            values.setdefault(key, []).append(value)
+        values = grouped(line.partition("=")[::2] for line in block.splitlines())
         with parsing(listed(names), "systemctl", None):
             units[values["Id"][0]] = values
     if len(blocks) != len(names):  # systemd also describes a unit that it does not have
@@ -107,11 +106,8 @@ def checked_path(path: str) -> str:
 
 def _files(read: Read, patterns: Sequence[str]) -> dict[str, str]:
     """The text of each of these files that exists, in their order."""
-    files: dict[str, str] = {}
-    for line in read(f"grep -sH '' {' '.join(patterns)} || true").splitlines() if patterns else ():
-        path, _, text = line.partition(":")
-        files[path] = f"{files.get(path, '')}{text}\n"
-    return files
+    lines = read(f"grep -sH '' {' '.join(patterns)} || true").splitlines() if patterns else ()
+    return {path: "\n".join([*texts, ""]) for path, texts in grouped(line.partition(":")[::2] for line in lines).items()}
 
 
 def _environment(read: Read, properties: Properties) -> dict[str, str]:

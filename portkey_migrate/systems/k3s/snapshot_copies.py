@@ -8,15 +8,13 @@ written when the copy is complete.
 from __future__ import annotations
 
 import hashlib
-import os
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 from portkey_migrate.core.errors import Blocked, SendRefused
-from portkey_migrate.core.syncing import sync_file
-from portkey_migrate.systems.local.credential_files import require_private
+from portkey_migrate.systems.local.credential_files import require_private, write_private
 
 _NAME = re.compile(r"(?P<key>pm-[0-9a-f]{4}-[0-9]+)-(?P<node>[a-z0-9.-]+)-(?P<created>[0-9]+)(?:\.zip)?")
 
@@ -58,13 +56,13 @@ class SnapshotCopies:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         require_private(folder)
         part = folder / f"{file}.part"
-        written = _write_private(part, blocks)
+        written = write_private(part, blocks)
         if (written, _digest(part)) != (size, sha256):
             part.unlink()
             raise SendRefused(0, "SnapshotCopy", f"{file}: {written} of {size} bytes arrived, or their SHA-256 differs")
         part.rename(folder / file)
-        _write_private(folder / f"{file}.token", [token])
-        _write_private(folder / f"{file}.sha256", [f"{sha256}  {file}\n".encode()])
+        write_private(folder / f"{file}.token", [token])
+        write_private(folder / f"{file}.sha256", [f"{sha256}  {file}\n".encode()])
 
     def _path(self) -> Path:
         if self._folder is None:
@@ -72,16 +70,6 @@ class SnapshotCopies:
                 "the plan has no folder for etcd snapshots", why="add to phases/migration.yaml: etcd-snapshots: ~/etcd-snapshots", hint="migrate lint"
             )
         return self._folder
-
-
-def _write_private(path: Path, blocks: Iterable[bytes]) -> int:
-    """Returns the size of the file, after it is synced."""
-    path.unlink(missing_ok=True)  # of an interrupted copy; a new file has the right mode and is no link
-    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as handle:
-        handle.writelines(blocks)
-        handle.flush()
-        sync_file(handle.fileno())
-        return handle.tell()
 
 
 def _digest(file: Path) -> str:

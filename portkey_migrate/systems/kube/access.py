@@ -134,7 +134,9 @@ class Access:
             else:
                 context.load_default_certs()
             if certificate:
-                _load(context, certificate)
+                # OpenSSL reads the certificate and its key each from a path, and without a password it would ask for one on the terminal.
+                with _as_pipe(certificate) as chain, _as_pipe(certificate) as key:
+                    context.load_cert_chain(chain, key, password="")
         except (OSError, ValueError) as error:  # after a fault, OpenSSL tries to read the pipe again
             why = getattr(error, "reason", "") or type(error).__name__
             raise NoKubeconfig(f"a certificate or key of {self._where} cannot be used", why=why, hint="kubectl config view") from None
@@ -188,12 +190,6 @@ class Access:
         except (OSError, ValueError, TypeError) as error:
             why = getattr(error, "strerror", "") or type(error).__name__
             raise NoKubeconfig(f"{name} of {self._where} cannot be read", why=why, hint="kubectl config view") from None
-
-
-def _load(context: ssl.SSLContext, certificate: str) -> None:
-    """Loads a client certificate and its key. OpenSSL reads each from a path, and without a password it would ask for one on the terminal."""
-    with _as_pipe(certificate) as chain, _as_pipe(certificate) as key:
-        context.load_cert_chain(chain, key, password="")
 
 
 @contextmanager

@@ -77,7 +77,8 @@ class Kube(KubeQuestions, ContainerLogs):
             return relay.read(self, ref)
         kind = "Application" if ref.kind == "Operation" else ref.kind
         thing = self.raw(kind, ref.namespace, ref.name)
-        self._remember_version(kind, ref.namespace, ref.name, thing)
+        versions = self._read_versions.__dict__.setdefault("by_object", {})  # for `_version_for_watch`
+        versions[kind, ref.namespace, ref.name] = str(value_at(thing, "metadata.resourceVersion") or "")
         if thing is None:
             return Observation(None)
         meta = thing["metadata"]
@@ -157,7 +158,7 @@ class Kube(KubeQuestions, ContainerLogs):
                 if reply.ok or reply.status == _NOT_FOUND or (method == "POST" and reply.status < _SERVER_ERROR):
                     return reply
                 last = f"{reply.status} {reply.reason}".strip()
-                retry = reply.status == 429 or (reply.status == _UNAUTHORIZED and self.access.renewable)  # noqa: PLR2004 (an HTTP status)
+                retry = reply.status == _TOO_MANY_REQUESTS or (reply.status == _UNAUTHORIZED and self.access.renewable)
                 if reply.status < _SERVER_ERROR and not retry:
                     why = f"{last}: {reply.message}" if reply.message else last
                     raise Unreachable(f"the {self.side} cluster refused the request for {what}", why=why, status=reply.status)
@@ -297,10 +298,6 @@ class Kube(KubeQuestions, ContainerLogs):
 
     def _shown(self, kind: str, thing: Mapping[str, Any]) -> Mapping[str, Any]:
         return secret.masked(self._key, thing) if kind == "Secret" else thing
-
-    def _remember_version(self, kind: str, namespace: str, name: str, thing: Mapping[str, Any] | None) -> None:
-        versions = self._read_versions.__dict__.setdefault("by_object", {})
-        versions[kind, namespace, name] = str(value_at(thing or {}, "metadata.resourceVersion") or "")
 
     def _version_for_watch(self, kind: str, namespace: str) -> str:
         """The version from which to watch objects that were read one by one. "": one of them has changed since, which a watch would miss."""

@@ -42,7 +42,7 @@ class ContainerLogs(Reader):
     def log_end(self, *, namespace: str, pod: str, container: str, previous: bool = False) -> ShownLines:
         """`previous`: of the container that ran before the last restart. Without the Secrets of the namespace, no line is returned."""
         query = {"container": container, "tailLines": str(_LINES), "limitBytes": str(_MAX_SIZE)}
-        log = _read(self, namespace, pod, query, _TIMEOUT, previous=previous)
+        log = self._log(namespace, pod, {**query, "previous": "true"} if previous else query, _TIMEOUT)
         if log.status != _OK:
             return {"lines": (), "problem": _problem(log)}
         lines = log.body.decode("utf-8", "replace").splitlines()
@@ -52,7 +52,7 @@ class ContainerLogs(Reader):
 
     def log_records(self, *, namespace: str, pod: str, container: str, lines: int) -> LogRecords:
         """The JSON objects among the last lines of a log, the oldest first."""
-        log = _read(self, namespace, pod, {"container": container, "tailLines": str(lines)}, _RECORDS_TIMEOUT, previous=False)
+        log = self._log(namespace, pod, {"container": container, "tailLines": str(lines)}, _RECORDS_TIMEOUT)
         if log.status != _OK:
             return {"records": (), "problem": _problem(log), "forbidden": log.status == _FORBIDDEN}
         records = []
@@ -70,10 +70,8 @@ class ContainerLogs(Reader):
         masked = masked_text(text, secrets.json.get("items") or [])
         return {"lines": tuple(line[:_MAX_LENGTH] for line in masked.splitlines()), "problem": ""}
 
-
-def _read(kube: Reader, namespace: str, pod: str, query: Mapping[str, str], timeout: float, *, previous: bool) -> ApiReply:
-    query = {**query, **({"previous": "true"} if previous else {})}
-    return kube.get_once(f"{url('Pod', namespace, pod)}/log", f"the log of Pod {pod}", query, timeout)
+    def _log(self, namespace: str, pod: str, query: Mapping[str, str], timeout: float) -> ApiReply:
+        return self.get_once(f"{url('Pod', namespace, pod)}/log", f"the log of Pod {pod}", query, timeout)
 
 
 def _problem(log: ApiReply) -> str:

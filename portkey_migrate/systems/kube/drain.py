@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote
 
 from portkey_migrate.core.cluster.drained_pods import (
     budgets_of,
@@ -24,6 +23,7 @@ from portkey_migrate.core.cluster.drained_pods import (
 )
 from portkey_migrate.core.errors import Conflict
 from portkey_migrate.core.model import Change, Observation
+from portkey_migrate.systems.kube.catalog import url
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader
@@ -35,7 +35,7 @@ PODS, BLOCKED, ENDING, PROTECTED = "pods", "blocked", "ending", "protected"
 
 def read(kube: Reader, node: str, now: datetime) -> Observation:
     """The object of a node. It has no version: each eviction names the uid of its Pod."""
-    pods = _pods(kube, node)
+    pods = [pod for pod in kube.list("Pod", fields=f"spec.nodeName={node}")[0] if has_to_move(pod) or serves_volumes(pod)]
     budgets = kube.list("PodDisruptionBudget")[0] if pods else ()
     staying = {name_of(one): one for one in pods if "deletionTimestamp" not in one["metadata"]}
     are_apps_left = not all(map(serves_volumes, pods))  # one that is ending still writes
@@ -58,7 +58,7 @@ def request(change: Change, seen: Observation, refused: Mapping[str, int]) -> tu
     name = min(waiting, key=lambda one: (refused.get(one, 0), one))  # one Pod that has to wait does not stop the others
     namespace, _, pod = name.partition("/")
     options = {"preconditions": {"uid": (seen.object or {})["uids"][name]}}
-    path = f"/api/v1/namespaces/{quote(namespace, safe='')}/pods/{quote(pod, safe='')}"
+    path = url("Pod", namespace, pod)
     if restart:
         return name, "DELETE", path, {"apiVersion": "v1", "kind": "DeleteOptions", **options}
     metadata = {"name": pod, "namespace": namespace}
@@ -70,7 +70,3 @@ def commands(change: Change, kubectl: Sequence[str]) -> list[list[str]]:
     node = change.ref.name
     drain = [*kubectl, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data"]
     return [drain, [*kubectl, "get", "pods", "-A", "--field-selector", f"spec.nodeName={node}"]]
-
-
-def _pods(kube: Reader, node: str) -> list[Mapping[str, Any]]:
-    return [one for one in kube.list("Pod", fields=f"spec.nodeName={node}")[0] if has_to_move(one) or serves_volumes(one)]

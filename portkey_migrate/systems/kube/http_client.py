@@ -29,6 +29,7 @@ from urllib3.util.ssl_match_hostname import CertificateError
 
 from portkey_migrate import __version__
 from portkey_migrate.core.errors import NoKubeconfig, NoReply
+from portkey_migrate.core.model import value_at
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.systems.kube.access import Access
 from portkey_migrate.systems.local import log
@@ -73,8 +74,7 @@ class ApiReply:
     @property
     def names_an_object(self) -> bool:
         """Whether a 404 is about a missing object and not about an unknown kind. Only the first one contains a name (measured)."""
-        body = self.json
-        return isinstance(body, dict) and bool((body.get("details") or {}).get("name"))
+        return bool(value_at(self.json, "details.name"))
 
     @property
     def message(self) -> str:
@@ -85,8 +85,7 @@ class ApiReply:
     @property
     def causes(self) -> str:
         """The fields that a Status names, with the kind of their fault and without their values."""
-        body = self.json
-        causes = (body.get("details") or {}).get("causes") or [] if isinstance(body, dict) else []
+        causes = value_at(self.json, "details.causes") or []
         return ", ".join(f"{cause['field']} ({cause.get('reason', '')})" for cause in causes if cause.get("field"))[:300]
 
 

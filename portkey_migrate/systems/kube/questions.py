@@ -173,15 +173,14 @@ class KubeQuestions(Reader):
         path, client = url("Namespace", "", "kube-system"), self.client_at(address)
         try:
             reply = client.call("GET", path, timeout=5.0)
-            own = value_at(self.get(path, "its namespace kube-system").json, "metadata.uid") if reply.ok else None
-            problem = (
-                f"it answers {reply.status}" if not reply.ok else "" if value_at(reply.json, "metadata.uid") == own else "another cluster answers"
-            )
+            if not reply.ok:
+                return f"it answers {reply.status}"
+            own = value_at(self.get(path, "its namespace kube-system").json, "metadata.uid")
+            return "" if value_at(reply.json, "metadata.uid") == own else "another cluster answers"
         except RequestFailed as error:
-            problem = error.why
+            return error.why
         finally:
             client.close()
-        return problem
 
     def proxy(self, *, namespace: str, pod: str, port: int | str, path: str, timeout: float = 15.0) -> PodReply:
         """Sends a GET to a Pod through the API server, without ingress, Service and DNS."""

@@ -6,7 +6,6 @@ Each journal has its own HMAC key, so only the HMACs of one journal can be compa
 from __future__ import annotations
 
 import base64
-import binascii
 import hashlib
 import hmac
 import json
@@ -51,11 +50,14 @@ def with_suffixes(suffixes: Mapping[str, str], original: Mapping[str, Any] | Non
 
 
 def _mac(key: bytes, value: str | None) -> str:
+    return _PREFIX + hmac.new(key, _decoded(value or ""), hashlib.sha256).hexdigest()
+
+
+def _decoded(stored: str) -> bytes:
     try:
-        raw = base64.b64decode(value or "", validate=True)
-    except (binascii.Error, ValueError):
-        raw = (value or "").encode()
-    return _PREFIX + hmac.new(key, raw, hashlib.sha256).hexdigest()
+        return base64.b64decode(stored, validate=True)
+    except ValueError:
+        return stored.encode()
 
 
 # ---- secrets in a text ----
@@ -91,10 +93,7 @@ def masked_text(text: str, secrets: Iterable[Mapping[str, Any]]) -> str:
 
 def _forms(stored: str) -> Iterator[str]:
     """How a value can appear in a text. `stored`: its base64 form, as in the field `data` of a Secret."""
-    try:
-        raw = base64.b64decode(stored, validate=True)
-    except (binascii.Error, ValueError):
-        raw = stored.encode()
+    raw = _decoded(stored)
     for value in {raw, raw.strip()} - {b""}:
         for encoded in (base64.b64encode(value), base64.urlsafe_b64encode(value)):
             yield encoded.decode()

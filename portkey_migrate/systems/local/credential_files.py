@@ -7,13 +7,14 @@ skipped, and the first file that has a name wins.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import yaml
 
 from portkey_migrate.core.errors import NoKubeconfig, Usage
+from portkey_migrate.core.syncing import sync_file
 from portkey_migrate.core.text import shell_line, shell_word
 
 # ---- permissions ----
@@ -36,6 +37,16 @@ def require_private(path: Path) -> None:
         why="" if can_change else "it belongs to another user; make your own copy outside of any Git repository, and name that one instead",
         hint=shell_line(["chmod", mode, path]) if can_change else copy_command(path),
     )
+
+
+def write_private(path: Path, blocks: Iterable[bytes]) -> int:
+    """Returns the size of the file, after it is synced."""
+    path.unlink(missing_ok=True)  # of an interrupted attempt; a new file has the right mode and is no link
+    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as handle:
+        handle.writelines(blocks)
+        handle.flush()
+        sync_file(handle.fileno())
+        return handle.tell()
 
 
 def copy_command(path: Path, *, as_root: bool = False) -> str:

@@ -38,11 +38,6 @@ class TaskStatus(TypedDict, total=False):
     exitstatus: str  # of a stopped task: `OK`, `WARNINGS: n` or the error
 
 
-class Space(TypedDict, total=False):
-    total: int  # bytes
-    free: int
-
-
 class ProxmoxQuestions:
     """The part of `api.Proxmox` that checks and steps call themselves."""
 
@@ -111,18 +106,18 @@ class ProxmoxQuestions:
     def version(self) -> Mapping[str, Any]:
         return dict(self.http.get("its version", "version"))
 
-    def memory(self, host: str) -> Space:
-        """The memory of a host. Caches count as free, where Proxmox says how much is available."""
+    def free_memory(self, host: str) -> int:
+        """The free bytes in the memory of a host. Caches count as free, where Proxmox says how much is available."""
         found = self.http.get(f"the memory of {host}", "nodes", host, "status")["memory"]
-        return {"total": int(found["total"]), "free": int(found.get("available", found["free"]))}
+        return int(found.get("available", found["free"]))
 
-    def storage(self, host: str, storage: str) -> Space:
-        """The space of a storage; {} if it does not exist on the host."""
+    def free_storage(self, host: str, storage: str) -> int | None:
+        """The free bytes of a storage; None if it does not exist on the host."""
         try:
             status = self.http.get(f"the storage {storage}", "nodes", host, "storage", storage, "status")
         except DoesNotExist:
-            return {}
-        return {"total": int(status.get("total") or 0), "free": int(status.get("avail") or 0)}
+            return None
+        return int(status.get("avail") or 0)
 
     def has_iso(self, host: str, volume: str) -> bool:
         """Whether a host has this ISO image."""

@@ -16,14 +16,15 @@ from portkey_migrate.core.model import Change, Observation, Plan, Ref
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand, System
 from portkey_migrate.systems.talos import existing_volumes, network
-from portkey_migrate.systems.talos import talosctl as talos_talosctl
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
-from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, MachineStatus, Talosctl
+from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, MachineStatus, Talosctl, error_line
 
 KUBECONFIG = "kubeconfig"
 #: The files of the private folder that are objects of their own.
 _FILES = {"Secrets": SECRETS, "Kubeconfig": KUBECONFIG}
+#: The objects that are a document in the configuration of a machine, with its kind.
+_DOCUMENTS = {network.VIRTUAL_ADDRESS: network.VIP_DOCUMENT, existing_volumes.EXISTING_VOLUME: existing_volumes.KIND}
 _EXISTS = {"exists": True}
 _SLOW = {"Etcd": 330.0, "EtcdSnapshot": 600.0}  # seconds; `etcd leave` itself tries for five minutes
 _POLL_INTERVAL = 2.0
@@ -32,10 +33,6 @@ _KILLED = -9
 _IN_DOUBT = ("code = Unavailable", "code = DeadlineExceeded", "code = Canceled", "EOF")
 #: Errors that mean "not now" or "done before": the machine has to be read again.
 _AGAIN = ("not available yet", "not in sync yet", "code = AlreadyExists", "member not found")
-
-
-class SecretsFile(KeptFile):
-    authority: str  # see `Talosctl.authority`
 
 
 def state_of(machine: MachineStatus) -> str:
@@ -63,16 +60,13 @@ class Talos(Talosctl, System):
             if machine["stage"] == "absent":
                 raise Unreachable(f"{ref.name} ({ref.namespace}) {state_of(machine)}")
             return Observation(machine, str(machine["stage"]), ref.namespace)
-        uid = ""  # of what exists
         if ref.kind in _FILES:
             uid = self._files.digest(_FILES[ref.kind])
         elif ref.kind == "EtcdSnapshot":
             uid = ref.name if (self._snapshots / ref.name).is_file() else ""
-        elif ref.kind == network.VIRTUAL_ADDRESS:
-            uid = ref.namespace if network.has_address(self.running_configuration(ref.namespace), ref.name) else ""
-        elif ref.kind == existing_volumes.EXISTING_VOLUME:
+        elif ref.kind in _DOCUMENTS:
             named = [(document.get("kind"), document.get("name")) for document in self.running_configuration(ref.namespace)]
-            uid = ref.namespace if (existing_volumes.KIND, ref.name) in named else ""
+            uid = ref.namespace if (_DOCUMENTS[ref.kind], ref.name) in named else ""
         elif ref.kind == "Etcd":
             uid = ref.namespace if self.has_etcd_data(ref.namespace) else ""
         else:
@@ -83,12 +77,8 @@ class Talos(Talosctl, System):
         """Only waits, because each command of `talosctl` is a process of its own."""
         self._clock.sleep(min(timeout, _POLL_INTERVAL))
 
-    def secrets(self) -> SecretsFile:
-        digest = self._files.digest(SECRETS)
-        copied = self._backup is not None and digest == PrivateFolder(self._backup).digest(SECRETS)
-        copy = str(self._backup / SECRETS) if self._backup is not None else ""
-        file, authority = str(self._files.file(SECRETS)), self.authority()
-        return {"file": file, "exists": bool(digest), "authority": authority, "copy": copy, "copied": bool(digest) and copied}
+    def secrets(self) -> KeptFile:
+        return self._files.kept(SECRETS, PrivateFolder(self._backup) if self._backup is not None else None)
 
     # ---- changes ----
 
@@ -143,7 +133,7 @@ class Talos(Talosctl, System):
         ran = self.run(command, _SLOW.get(ref.kind, WRITE), stdin)
         if ran.code == 0:
             return ran.stdout
-        message = talos_talosctl.error_line(ran)
+        message = error_line(ran)
         if ran.code in (TIMED_OUT, _KILLED) or any(sign in ran.stderr for sign in _IN_DOUBT):
             raise NoReply(f"{ref}: {message}")
         if any(sign in ran.stderr for sign in _AGAIN):

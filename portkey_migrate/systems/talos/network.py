@@ -103,24 +103,20 @@ def _routes(link: Link, default: str, plan: Plan) -> Iterator[Mapping[str, str]]
 # ---- a further virtual address of a running control plane (facts/talos#a-second-virtual-address) ----
 
 VIRTUAL_ADDRESS = "VirtualAddress"
-_DOCUMENT, _API_SERVER = "Layer2VIPConfig", "KubeAPIServerConfig"
+VIP_DOCUMENT, _API_SERVER = "Layer2VIPConfig", "KubeAPIServerConfig"
 #: The arguments of `talosctl`, which reads the patch from its input. It fails if the change would need a restart.
 VIRTUAL_ADDRESS_PATCH = ("patch", "machineconfig", "--mode", "no-reboot", "--patch", "@/dev/stdin")
 
 
-def has_address(configuration: Sequence[Mapping[str, Any]], address: str) -> bool:
-    return any((document.get("kind"), document.get("name")) == (_DOCUMENT, address) for document in configuration)
-
-
 def link_of_first_address(configuration: Sequence[Mapping[str, Any]]) -> str:
     """The link that has the cluster's own virtual address; "" if there is none. It can be an alias, which outlasts a new name of the card."""
-    return next((str(value_at(document, "link")) for document in configuration if document.get("kind") == _DOCUMENT), "")
+    return next((str(value_at(document, "link")) for document in configuration if document.get("kind") == VIP_DOCUMENT), "")
 
 
 def virtual_address_patch(address: str, link: str, configuration: Sequence[Mapping[str, Any]] = ()) -> str:
     """Talos appends to both lists of names, and adds a document with a new name."""
     main: dict[str, Any] = {"machine": {"certSANs": [address]}}
-    documents = [main, {"apiVersion": "v1alpha1", "kind": _DOCUMENT, "name": address, "link": link}]
+    documents = [main, {"apiVersion": "v1alpha1", "kind": VIP_DOCUMENT, "name": address, "link": link}]
     if any(document.get("kind") == _API_SERVER for document in configuration):  # Talos refuses it together with the older field
         documents.append({"apiVersion": "v1alpha1", "kind": _API_SERVER, "certExtraSANs": [address]})
     else:

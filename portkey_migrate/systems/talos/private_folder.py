@@ -7,9 +7,9 @@ import os
 from pathlib import Path
 from typing import TypedDict
 
-from portkey_migrate.core.syncing import sync_file, sync_folder
+from portkey_migrate.core.syncing import sync_folder
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.local.credential_files import require_private
+from portkey_migrate.systems.local.credential_files import require_private, write_private
 
 
 class KeptFile(TypedDict):
@@ -38,16 +38,17 @@ class PrivateFolder:
         require_private(file)
         return hashlib.sha256(file.read_bytes()).hexdigest()
 
+    def kept(self, name: str, backup: PrivateFolder | None) -> KeptFile:
+        digest = self.digest(name)
+        copied = bool(digest) and backup is not None and backup.digest(name) == digest
+        return {"file": str(self.file(name)), "exists": bool(digest), "copied": copied, "copy": str(backup.file(name)) if backup else ""}
+
     def create(self, name: str, text: str) -> str:
         """Writes a complete file or none. Returns its digest. Raises `FileExistsError` if there is one."""
         self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.path.chmod(0o700)
         new = self.file(f".{name}.{os.getpid()}")  # it stays if this process dies here, and is as private as the file itself
-        new.unlink(missing_ok=True)
-        with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
-            file.write(text)
-            file.flush()
-            sync_file(file.fileno())
+        write_private(new, [text.encode()])
         try:
             os.link(new, self.file(name))  # unlike a rename, this does not replace a file
         finally:

@@ -44,12 +44,6 @@ _MOUNTS = re.compile(r"(?:\S* /.* \d+ \d+\n)+")
 _LONGEST = 600  # characters
 
 
-def parse_version(text: str) -> str:
-    """The version of `talosctl version --client`; "" if it is not there."""
-    found = _TAG.search(text)
-    return found[1] if found else ""
-
-
 def parse_resources(text: str) -> Iterator[Mapping[str, Any]]:
     """The objects of `talosctl get -o json`: one after the other, not a list."""
     while text := text.lstrip():
@@ -159,11 +153,12 @@ class Talosctl:
         return self._run([*self.words, *arguments], timeout, stdin)
 
     def version(self) -> str:
+        """The version of `talosctl` itself; "" if it prints none."""
         if not self._version:
             ran = self._run([*self.words, "version", "--client"], READ)
             if ran.code == NOT_FOUND:
                 raise Usage(f"{self.words[0]} is not installed", hint=download(self.talos or PROPOSED_TALOS))
-            self._version = parse_version(ran.stdout)
+            self._version = found[1] if (found := _TAG.search(ran.stdout)) else ""
         return self._version
 
     def access(self, address: str) -> list[str]:

@@ -69,8 +69,8 @@ class Home:
         default_factory=lambda: {
             "vm": dict(VM),
             "output": "bios\nx86_64\nsse4_2\n\n",
-            "storage": {"total": 500 * 2**30, "free": 200 * 2**30},
-            "memory": {"total": 32 * 2**30, "free": 16 * 2**30},
+            "free_storage": 200 * 2**30,
+            "free_memory": 16 * 2**30,
             "has_iso": True,
             "privileges": {"/vms/104": privileges_for([("patch", "VM"), ("patch", "VMConfig")]), "/storage/local-lvm": ["Datastore.AllocateSpace"]},
             "vms": {"104": {"name": "metal2", "node": "gondor"}},

@@ -110,7 +110,7 @@ def test_talos_disk_that_a_snapshot_holds_is_kept_by_the_undo(host: Host, contex
 
 def test_caches_of_a_host_count_as_free_memory(host: Host, context: Context) -> None:
     used = sum(vm.memory for vm in host.pve.vms.values() if vm.node == "gondor")
-    assert proxmox_of(context).memory("gondor")["free"] == (host.pve.hosts["gondor"].memory - used) * 2**20
+    assert proxmox_of(context).free_memory("gondor") == (host.pve.hosts["gondor"].memory - used) * 2**20
 
 
 def test_units_of_a_machine_are_read(host: Host, context: Context, tmp_path: Path) -> None:

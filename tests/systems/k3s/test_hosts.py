@@ -266,7 +266,7 @@ def test_guest_agent_of_a_booting_vm_is_waited_for() -> None:
 def test_machine_without_root_gets_a_remedy(ran: CommandResult, fix: str) -> None:
     reason, remedy = Hosts(lambda *_: ran, lambda _: None, SnapshotCopies(None), ("ssh", "admin@{address}")).obstacle(MACHINE, timeout=5)
     assert bool(reason) == bool(fix)
-    assert remedy.startswith(fix)
+    assert str(remedy).startswith(fix)
 
 
 def test_rollback_runbook_logs_in_as_the_settings_say() -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from http import HTTPStatus
 from typing import ClassVar, NamedTuple
 
 from portkey_migrate.apps import fence_policy
@@ -31,10 +32,12 @@ from portkey_migrate.core.cluster.names import (
     fence_stamp,
     is_key,
     of_app,
+    transition_number,
 )
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
@@ -42,7 +45,6 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
 
 _POD_LIMIT = "spec.hard.pods"
-_FORBIDDEN = 403
 
 
 class FenceState(NamedTuple):
@@ -62,12 +64,7 @@ class Fence(Step):
     namespace: str
     on: bool
     required_checks: tuple[str, ...] = ()
-    own_name: str = ""  # of the app
-
-    @property
-    def is_stamped(self) -> bool:
-        """The namespace fence of an earlier release belongs to no app, and does not say which transition has switched it."""
-        return bool(self.own_name)
+    own_name: str = ""  # of the app. The namespace fence of an earlier release has none, and does not say which transition has switched it
 
     @property
     def name(self) -> str:
@@ -96,16 +93,16 @@ class Fence(Step):
 
     @property
     def _stamp_field(self) -> str:
-        return f"metadata.annotations.{escape_key(fence_stamp(self.side, self.own_name))}"
+        return annotation_path(fence_stamp(self.side, self.own_name))
 
     def _stamp(self, context: Context) -> Fields:
         """Closing K3s and opening Talos leave their transition in the object. Their order tells a restore where the data is."""
-        return {self._stamp_field: context.key} if self.is_stamped and self.on == (self.side == "source") else {}
+        return {self._stamp_field: context.key} if self.own_name and self.on == (self.side == "source") else {}
 
     def read_state(self, context: Context) -> FenceState:
         found = context.get(self.ref(context)).object
         value, key = value_at(found, self._switch), str(value_at(found, self._stamp_field))
-        return FenceState(value in (OPEN_FENCE, FENCE_OFF), value in (CLOSED_FENCE, FENCE_ON), int(key.rpartition("-")[2]) if is_key(key) else 0)
+        return FenceState(value in (OPEN_FENCE, FENCE_OFF), value in (CLOSED_FENCE, FENCE_ON), transition_number(key) if is_key(key) else 0)
 
     @property
     def _switch(self) -> str:
@@ -131,7 +128,7 @@ class Fence(Step):
     def _dry_run(self, context: Context, metadata: Fields, refusal: str, *, closed: bool) -> CheckResult:
         tried = kube_of(context, self.side).dry_run_pod(namespace=self.namespace, metadata=metadata)
         # A missing permission is also a 403. Only the message tells them apart.
-        is_refused, state = tried["status"] == _FORBIDDEN and refusal in tried["message"], "blocked" if closed else "allowed"
+        is_refused, state = tried["status"] == HTTPStatus.FORBIDDEN and refusal in tried["message"], "blocked" if closed else "allowed"
         if is_refused == closed:
             return ok(f"Pod starts are {state} (checked with a dry run)", limit=FENCE_ON if closed else FENCE_OFF)
         return not_yet(f"Pod starts are not {state} yet (a dry run returned {tried['status']})")
@@ -171,12 +168,9 @@ class LabelFence(Fence):
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         """If somebody has removed the label since the policy was bound, the undo sets the opposite value instead of none."""
-        was_removed = (change.before or {}).get(self._switch) is None and context.changes.get(self._opposite) is not None
+        opposite = Fence(self.side, self.namespace, on=not self.on)
+        was_removed = (change.before or {}).get(self._switch) is None and opposite.name in context.changes
         return (Change(change.ref, change.after, {self._switch: OPEN_FENCE if self.on else CLOSED_FENCE}) if was_removed else change.inverse,)
-
-    @property
-    def _opposite(self) -> str:
-        return Fence(self.side, self.namespace, on=not self.on).name
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.compare(context.get(change.ref)) != "after":
@@ -204,12 +198,8 @@ class LabelFence(Fence):
         return next((kind for kind in (POLICY, BINDING) if context.get(Ref(self.side, kind, "", name)).object is None), "")
 
 
-class MakeFencePolicy(Step):
-    """Creates the policy that says which Pods belong to the app. It has no effect without its binding."""
-
-    kind = "fence-policy"
+class _OfPolicy(Step):
     name_format = "{kind}:{side}/{namespace}"
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "patch", "delete")
     object_kind: ClassVar[str] = POLICY
     side: Side
     namespace: str
@@ -217,6 +207,13 @@ class MakeFencePolicy(Step):
 
     def ref(self, context: Context) -> Ref:
         return Ref(self.side, self.object_kind, "", fence_policy_name(self.own_name, self.namespace))
+
+
+class MakeFencePolicy(_OfPolicy):
+    """Creates the policy that says which Pods belong to the app. It has no effect without its binding."""
+
+    kind = "fence-policy"
+    verbs = ("get", "create", "patch", "delete")
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         return {MADE_BY_FIELD: context.key}
@@ -240,22 +237,16 @@ class BindFencePolicy(MakeFencePolicy):
         return fence_policy.binding(self.own_name, self.namespace)
 
 
-class ReleaseFence(BindFencePolicy):
+class ReleaseFence(_OfPolicy):
     """Lets a committed app start also without the label, for example in a namespace that is created anew. A rollback can still close the fence."""
 
     kind = "release-fence"
-    verbs = ("get", "patch")
+    object_kind: ClassVar[str] = BINDING
 
-    def desired(self, observed: Observation, context: Context) -> Fields | None:  # type: ignore[override]  # a deleted binding is not created again
+    def desired(self, observed: Observation, context: Context) -> Fields | None:  # a deleted binding is not created again
         if observed.object is None and any(change.ref == self.ref(context) for change in context.changes.values()):
             return None
         return {SELECTED_NAMESPACES: fence_policy.selected_namespaces(self.own_name, self.namespace, without_label=False)}
-
-    def sent_only(self, context: Context) -> Fields:
-        return {}
-
-    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
-        return (change.inverse,)
 
 
 def prepare_fence(side: Side, inventory: AppInventory, *, closed: bool) -> list[Step]:

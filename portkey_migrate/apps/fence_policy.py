@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import CLOSED_FENCE, MADE_BY, OPEN_FENCE, fence_label, fence_policy_name, own_name
-from portkey_migrate.core.cluster.workloads import REPLICA_LABEL, WORKLOADS, is_owned, pod_labels
+from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICA_LABEL, WORKLOADS, is_owned, pod_labels
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import AppInventory, Fields, Member, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
@@ -72,7 +72,8 @@ def _admits(inventory: AppInventory, namespace: str) -> str:
     """Labels alone would not do: a CronJob can have none, and the Pods of a neighbour can have all those of the app, and more."""
     members = [member for member in inventory.members if member.namespace == namespace]
     created = [Member(kind, name, 0, namespace) for member in members for kind, _, name in (text.partition("/") for text in member.created)]
-    refused = [_has_owner(_any([*map(_is_owner, [*members, *created]), *map(_is_job, _names(inventory.owned, f"Job/{namespace}/"))]))]
+    jobs = [Member("Job", name, 0, namespace) for name in _names(inventory.owned, f"Job/{namespace}/")]
+    refused = [_has_owner(_any(map(_is_owner, [*members, *created, *jobs])))]
     if labels := list(dict.fromkeys(_has_labels(member.pod_labels) for member in members if member.pod_labels)):
         refused.append(f"has(object.metadata.labels) && ({_any(labels)}) && !({_has_owner(_HAS_WORKLOAD)})")
     if claims := _names(inventory.own_claims, f"{namespace}/"):
@@ -100,10 +101,6 @@ def _is_owner(member: Member) -> str:
     return f"owner.kind == {_literal(kind)} && {has_name}"
 
 
-def _is_job(name: str) -> str:
-    return f'owner.kind == "Job" && owner.name == {_literal(name)}'
-
-
 def _has_owner(condition: str) -> str:
     return f"has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(owner, {condition})"
 
@@ -129,7 +126,7 @@ def _literal(text: str | Sequence[str]) -> str:
 # ---- the neighbours ----
 
 #: The kinds that are searched, each with the path of its Pod template.
-TEMPLATES = {"Deployment": "spec.template", "StatefulSet": "spec.template", "DaemonSet": "spec.template", "CronJob": "spec.jobTemplate.spec.template"}
+TEMPLATES = {kind: WORKLOADS[kind].template for kind in BUILT_IN}
 
 
 class Neighbour(NamedTuple):

@@ -18,7 +18,8 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import shell_word
@@ -31,8 +32,7 @@ _IMPORTED = re.compile(r"[^@]*$|(.*/)?import-\d{4}-\d\d-\d\d@")
 
 def digest(reference: str) -> str:
     """The digest `sha256:…` in an image reference or an imageID. "": it has none."""
-    _, at, found = reference.partition("@")
-    return found if at else ""
+    return reference.partition("@")[2]
 
 
 def _images_by_container(pods: Mapping[str, Any]) -> dict[str, str]:
@@ -72,6 +72,17 @@ def imported_images(context: Context, workload: Ref) -> dict[str, str]:
     return {name: digest(image) or image for pod in pods for name, image in image_ids(pod).items() if _IMPORTED.match(image)}
 
 
+def changed_images(kind: str, workload: Mapping[str, Any], image_of: Callable[[str, str], str]) -> Fields:
+    """The lists of containers that change. `image_of`: the new image, from the name and the image of a container."""
+    fields = {}
+    for path in (f"{WORKLOADS[kind].template}.spec.{part}" for part in ("initContainers", "containers")):
+        containers = value_at(workload, path) or []
+        wanted = [{**found, "image": image_of(found["name"], found["image"])} if "image" in found else found for found in containers]
+        if wanted != containers:
+            fields[path] = wanted
+    return fields
+
+
 def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
     """Whether another image would put a second Pod on the volumes of a Deployment that has only one (facts/kubernetes#rollout-strategies)."""
     volumes = value_at(deployment, "spec.template.spec.volumes") or ()
@@ -83,7 +94,7 @@ def updates_side_by_side(deployment: Mapping[str, Any] | None) -> bool:
 
 _STRATEGY = ("spec.strategy.type", "spec.strategy.rollingUpdate")
 #: It holds the values of these fields while they are replaced, so that they also come back in the commit after a rollback.
-_OWN_STRATEGY = f"metadata.annotations.{escape_key('portkey-migrate.io/own-strategy')}"
+_OWN_STRATEGY = annotation_path("portkey-migrate.io/own-strategy")
 
 
 class PinImages(TargetWorkloadStep):
@@ -97,23 +108,12 @@ class PinImages(TargetWorkloadStep):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         original = Ref("source", self.workload, self.namespace, self.member)
         digests = running_digests(context, original)
-        tags = {container["name"]: container["image"] for container in containers_of(pod_spec(self.workload, context.get(original).object))}
+        tags = _images_by_container(pod_spec(self.workload, context.get(original).object))
 
         def pinned(name: str, image: str) -> str:
             return f"{image}@{digests[name]}" if name in digests and "@" not in image and image == tags.get(name) else image
 
-        return self._with_images(observed, pinned)
-
-    def _with_images(self, observed: Observation, image_of: Callable[[str, str], str]) -> Fields | None:
-        """The lists of containers that change."""
-        if observed.object is None:
-            return None
-        fields = {}
-        for path in (f"{WORKLOADS[self.workload].template}.spec.{part}" for part in ("initContainers", "containers")):
-            containers = value_at(observed.object, path) or []
-            if (wanted := [{**container, "image": image_of(container["name"], container["image"])} for container in containers]) != containers:
-                fields[path] = wanted
-        return fields
+        return None if observed.object is None else changed_images(self.workload, observed.object, pinned)
 
 
 class UnpinImages(PinImages):
@@ -126,7 +126,9 @@ class UnpinImages(PinImages):
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         members = context.inventory.members if context.inventory is not None and self._differs_from_git(context) else ()
         tags = {image for member in members if member.ref("target") == self.ref(context) for image in member.tagged_images}
-        fields = self._with_images(observed, lambda _, image: tag if (tag := image.partition("@")[0]) in tags else image)
+        if observed.object is None:
+            return None
+        fields = changed_images(self.workload, observed.object, lambda _, image: tag if (tag := image.partition("@")[0]) in tags else image)
         if not fields or not self.recreates or not updates_side_by_side(observed.object):
             return fields
         own = json.dumps([value_at(observed.object, path) for path in _STRATEGY])
@@ -148,9 +150,7 @@ class UnpinImages(PinImages):
 
     def _differs_from_git(self, context: Context) -> bool:
         applications = context.list("target", "Application", context.names("target").argocd_namespace)
-        resources: Sequence[Mapping[str, Any]] = [
-            resource for application in applications for resource in value_at(application, "status.resources") or []
-        ]
+        resources = (resource for application in applications for resource in value_at(application, "status.resources") or [])
         name = f"{self.workload}/{self.namespace}/{self.member}"
         return any(resource_name(resource) == name and resource.get("status") == "OutOfSync" for resource in resources)
 

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment, assign
-from portkey_migrate.apps.assignment.objects import ClusterObjects, read_cluster
+from portkey_migrate.apps.assignment.objects import ClusterObjects, read_cluster, unmarked
 from portkey_migrate.apps.assignment.reading import read_assignment, refuse
 from portkey_migrate.apps.fence_policy import with_fences
-from portkey_migrate.apps.network.route_addresses import current_address
+from portkey_migrate.apps.network.route_addresses import current_address, object_if_served
 from portkey_migrate.apps.workloads.members import Workload, members_of, read_workloads
 from portkey_migrate.core.cluster.context import Context, is_finished
-from portkey_migrate.core.cluster.names import MADE_BY, own_name, relay_name
+from portkey_migrate.core.cluster.names import own_name, relay_name
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS
-from portkey_migrate.core.errors import Blocked, NotServed, Refused
+from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Fix, Hint
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Host, Ref, Selector, matches
@@ -74,7 +73,7 @@ def read_adopted(app: App, context: Context) -> AppInventory:
     problems = on_talos.apps[app.name].problems
     if problems or not _running(app, on_talos):
         why = f"on Talos, {problems[0].what}" if problems else "all its workloads are stopped there"
-        raise Refused(f"{app.name} does not run on Talos as it did on K3s", why=why, hint=Hint(f"migrate adopt app {app.name}", "when it does"))
+        raise Refused(f"{app.name} does not run on Talos as it did on K3s", why=why, hint=Hint(again, "when it does"))
     workloads = _workloads(app, on_talos)
     hosts = read_hosts(app, on_talos, workloads, _as_if_talos_were_k3s(context))
     of_k3s = read_hosts(app, on_k3s, _workloads(app, on_k3s), context) if on_k3s is not None else ()
@@ -122,10 +121,7 @@ def _with_k3s(app: App, inventory: AppInventory, relays: Sequence[Relay], on_k3s
 
 def _with_addresses(host: Host, inventory: AppInventory, context: Context) -> Host:
     """A host has an address on K3s only if a relay will serve it there."""
-    try:
-        is_relayed = bool(inventory.relays) and context.exists(host.ref("source"))
-    except NotServed:
-        is_relayed = False
+    is_relayed = inventory.relays and object_if_served(context, host.ref("source"))
     return replace(host, source_address=current_address(context, "source", host) if is_relayed else "", target_address=host.source_address)
 
 
@@ -159,16 +155,10 @@ def _on_talos(app: App, workloads: Collection[ObjectKey], context: Context) -> A
     if workloads:
         app = replace(app, members=(), select=tuple(Selector(key.namespace, names=(f"{key.kind}/{key.name}",)) for key in workloads))
     cluster = read_cluster(context, "target")
-    objects = ClusterObjects((_as_the_apps_own(manifest) for _, manifest in cluster.items()), cluster.kinds, cluster.unread)
+    # The app can use the Service of its stand-in, and all that was prepared for it.
+    manifests = (manifest if key.name.startswith("pm-") else unmarked(manifest) for key, manifest in cluster.items())
+    objects = ClusterObjects(manifests, cluster.kinds, cluster.unread)
     return assign(objects, replace(plan, apps={app.name: app}, leave_behind={}))
-
-
-def _as_the_apps_own(manifest: Mapping[str, Any]) -> Mapping[str, Any]:
-    """An assignment ignores what `migrate` has created. But the app can use the Service of its stand-in, and all that was prepared for it."""
-    metadata = manifest["metadata"]
-    if MADE_BY not in (metadata.get("annotations") or {}) or metadata["name"].startswith("pm-"):
-        return manifest
-    return {**manifest, "metadata": {**metadata, "annotations": {key: value for key, value in metadata["annotations"].items() if key != MADE_BY}}}
 
 
 def _as_if_talos_were_k3s(context: Context) -> Context:

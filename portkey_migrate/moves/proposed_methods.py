@@ -13,6 +13,7 @@ from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.ways import Ways, storage_of
 from portkey_migrate.apps.workloads.members import replicated_claims
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, REBIND
@@ -54,10 +55,7 @@ class _Proposer:
     def __init__(self, assignment: Assignment, target_drivers: Collection[str] | None) -> None:
         self._assignment, self._target_drivers, self._ways = assignment, target_drivers, Ways(assignment.index)
         self._written = {workload: set(self._written_shares(workload)) for workload in assignment.index.workloads}
-        self._writers: dict[str, set[ObjectKey]] = {}
-        for workload, shares in self._written.items():
-            for share in shares:
-                self._writers.setdefault(share, set()).add(workload)
+        self._writers = grouped((share, workload) for workload, shares in self._written.items() for share in shares)
 
     def propose(self, app: AssignedApp) -> Proposal:
         replicated, has_cluster = replicated_claims(app.workloads, self._assignment), any(key.kind == POSTGRES_CLUSTER for key in app.workloads)
@@ -125,7 +123,7 @@ class _Proposer:
             yield from (share for share, writes in shares_of_pod(pods.spec, shares) if writes)
 
     def _has_other_writers(self, share: str, app: AssignedApp) -> bool:
-        return any(overlap(share, other) and not writers.issubset(app.workloads) for other, writers in self._writers.items())
+        return any(overlap(share, other) and not set(writers).issubset(app.workloads) for other, writers in self._writers.items())
 
     def _databases(self, app: AssignedApp) -> tuple[str, ...]:
         engines = (engine_of(container, spec) for spec in pod_specs(self._assignment, app) for container in spec["containers"])

@@ -16,19 +16,20 @@ from portkey_migrate.apps.network.route_addresses import current_address, publis
 from portkey_migrate.apps.network.routes import ANY_HOST
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
+from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
+from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.traffic.relays.entrance import SIDES
 
 # ---- look-ups ----
-
-_SIDES: tuple[Side, ...] = ("source", "target")
 
 
 @dataclass(frozen=True)
@@ -73,7 +74,7 @@ def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorde
     if not hosts:
         return []
     sides = () if as_recorded else context.sides
-    served = {name: {side: _served_at(context, *pair, side, is_read=side in sides) for side in _SIDES} for name, pair in hosts.items()}
+    served = {name: {side: _served_at(context, *pair, side, is_read=side in sides) for side in SIDES} for name, pair in hosts.items()}
     (task, has_moved), of_ingress = address_task(context), {inventory.source_address for inventory, _ in hosts.values()}
     # Later lines win: the address of a converted machine, or of an ingress, has belonged to K3s before.
     holders = {inventory.address_of(host, side): side for side in ("target", "source") for inventory, host in hosts.values()}
@@ -115,7 +116,7 @@ _REAL_CASE = "test_answers.py::test_names_are_followed_through_a_move_and_a_roll
 def names_lead_to_the_app(context: Context) -> CheckResult:
     """After a move or a rollback, no DNS record of the app has to change. Users are served on the other cluster too, through a relay."""
     side: Side = "source" if context.rolling_back else "target"
-    other = "target" if context.rolling_back else "source"
+    other = OTHER_SIDE[side]
     names = look_up(context, [inventory_of(context)], as_recorded=context.rolling_back)
     wrong = [name for name in names if name.leads_to(other) and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
@@ -187,7 +188,7 @@ def _ending_ports(context: Context, instead: str) -> str:
     for service in context.list("source", "Service"):
         if addresses.intersection([*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]):
             ports = ", ".join(f"{port['port']}/{port.get('protocol', 'TCP')}" for port in value_at(service, "spec.ports") or ())
-            offers.append(f"{ports} of {service['metadata']['namespace']}/{service['metadata']['name']}")
+            offers.append(f"{ports} of {name_of(service)}")
     advice = f"If your router's port forwarding or another device uses one, point it to {instead} first."
     return f"K3s stops serving these ports at {machine.address}: {'; '.join(offers)}. {advice}" if offers else ""
 

@@ -14,12 +14,12 @@ from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.workloads import is_on
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import escape_key, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 
-EXCLUDE = f"metadata.annotations.{escape_key('external-dns.alpha.kubernetes.io/exclude')}"
+EXCLUDE = annotation_path("external-dns.alpha.kubernetes.io/exclude")
 _PUBLISHED = (*ROUTE_KINDS, "Service")
 _NO_REGISTRY = "any, because of --registry=noop"
 _OWNER, _POLICY, _REGISTRY = "--txt-owner-id", "--policy", "--registry"
@@ -38,15 +38,16 @@ def fixed_target(service: Mapping[str, Any], address: str) -> dict[str, str]:
 @check(scenario="external-dns-deletes", sources="facts/external-dns#owners-and-policies")
 def dns_names_are_kept(context: Context) -> CheckResult:
     """If the app is an external-dns that deletes records of its owner, the target has a route for each host of the source."""
-    policies, is_created = [], True
+    policies, is_created, deletes = [], True, False
     for member in inventory_of(context).members:
         on_source, on_target = (_arguments(context.get(member.ref(side)).object or {}) for side in ("source", "target"))
         arguments = on_source if on_target is None else on_target
         if arguments is not None:
             is_created = is_created and on_target is not None
             own = on_source is not None and arguments[_OWNER] != on_source[_OWNER] and arguments[_REGISTRY] != "noop"
+            deletes = deletes or (not own and arguments[_POLICY] == "sync")
             policies.append("an owner id of its own" if own else f"the policy {arguments[_POLICY]}")
-    if "the policy sync" not in policies:
+    if not deletes:
         reason = f"external-dns has {' and '.join(policies)}, so it deletes no record of K3s" if policies else "the app is not external-dns"
         return ok(reason, cluster="target")
     missing = sorted(host_names(context, "source") - host_names(context, "target"))

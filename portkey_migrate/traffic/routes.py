@@ -23,6 +23,7 @@ from portkey_migrate.apps.network.routes import (
 )
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -132,7 +133,7 @@ def routes_are_served(context: Context) -> CheckResult:
     hosts = inventory_of(context).hosts
     if not hosts:
         return ok("the app has no route", value=0, threshold=0, cluster="target")
-    planned = inventory_of(context).platforms.get("target", {}).get("ingress", "ingress-nginx")
+    planned = chosen_name(inventory_of(context).platforms, "target", "ingress")
     if not context.has_target or any(task.name == f"install-{planned}" for task in context.tasks_ahead):
         return _before_controller(context, planned, hosts)
     kinds = dict.fromkeys(host.served_by.partition("/")[0] for host in hosts if "/" in host.served_by)

@@ -132,7 +132,7 @@ class Assignment:
         if apps:
             return Place("app" if len(users) == 1 else "shared", apps)
         if PLATFORM in users:
-            return Place("platform", (), self._cluster.platform.get(key, "migrate" if key in self.index.made_by_migrate else ""))
+            return Place("platform", (), self.platform.get(key, "migrate" if key in self.index.made_by_migrate else ""))
         # Leaving a workload behind does not give up its data: the plan has to name the claim too.
         is_data = key.kind in (CLAIM, "PersistentVolume")
         if set(users) == {LEFT_BEHIND} and (is_named or not is_data):
@@ -140,7 +140,7 @@ class Assignment:
         return Place("unassigned")
 
     def _app(self, name: str, selection: Selection, keys: Sequence[ObjectKey]) -> AssignedApp:
-        deployers = dict.fromkeys(deployer for key in selection.workloads for deployer in self._cluster.deployers.of(key))
+        deployers = dict.fromkeys(deployer for key in selection.workloads for deployer in self.deployers.of(key))
         listed = [key for key in keys if key.kind not in ("Namespace", "PersistentVolume", *DEPLOYER_KINDS)]
         needed = {companion for key in selection.workloads for companion in self.companions_of(key) if companion.kind == CLAIM}
         created = {key for key in listed if key not in needed and key not in selection.workloads and self._is_created(key)}
@@ -164,7 +164,7 @@ class Assignment:
         if key in self.index.owners:
             return True
         if key.kind in ("Job", "Pod"):
-            return self._cluster.deployers.source_of(key) is None
+            return self.deployers.source_of(key) is None
         if key.kind == "Endpoints":
             return bool(value_at(self.objects.get(ObjectKey("Service", key.namespace, key.name)), "spec.selector"))
         return key.kind == "ServiceAccount" and is_untouched_account(self.objects[key])

@@ -113,6 +113,12 @@ def annotations_of(manifest: Object) -> Mapping[str, str]:
     return manifest["metadata"].get("annotations") or {}
 
 
+def unmarked(manifest: Object) -> Object:
+    """An object as if `migrate` had not created it. An index passes over such objects, which on Talos include the apps."""
+    annotations = {name: value for name, value in annotations_of(manifest).items() if name != MADE_BY}
+    return {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
+
+
 def is_common_namespace(namespace: str) -> bool:
     """Whether a namespace exists in every cluster, so that being in it says nothing about an object."""
     return namespace == "default" or namespace.startswith("kube-")

@@ -56,7 +56,7 @@ class Ownership:
         for key, user in recorded.items():
             if key in index.objects and key not in self.users:
                 self._spread(user, [key])
-        self._assign_deployers(workloads)
+        self._assign_deployers()
         self._assign_the_rest()
 
     def _note_workload(self, key: ObjectKey, users: Collection[str]) -> None:
@@ -82,12 +82,12 @@ class Ownership:
                 self.users.setdefault(key, set()).add(user)
                 waiting += self._companions(key)
 
-    def _assign_deployers(self, workloads: Collection[ObjectKey]) -> None:
+    def _assign_deployers(self) -> None:
         for key in self._index.of_kind(*DEPLOYER_KINDS, "Namespace"):
             users = self._by_place.get(key.name if key.kind == "Namespace" else key, set())
             is_common = key.kind == "Namespace" and is_common_namespace(key.name)
             for user in {PLATFORM} if is_common or not users else users:
-                self._spread(user, [key], workloads)
+                self._spread(user, [key])
 
     def _assign_the_rest(self) -> None:
         """Services come first, because their routes go with them."""

@@ -43,17 +43,13 @@ def unassigned_objects(context: Context) -> list[str]:
     """
     require_all_kinds(context)
     assignment, recorded = read_assignment(context), _recorded_objects(context)
-    forgotten = {
-        name: frozenset[ObjectKey]() for name in assignment.apps if context.migration.reached(f"app/{name}", "forgotten") and name not in recorded
-    }
-    added = {
-        key
-        for name, keys in {**recorded, **forgotten}.items()
-        for app in [assignment.apps[name]]
-        for key in (*app.workloads, *app.routes, *app.claims)
-        if key not in keys and assignment.is_essential(key) and (name in recorded or key in app.workloads)
-    }
-    return [str(key) for key in sorted({*assignment.unaccounted(), *added})]
+    unassigned = set(assignment.unaccounted())
+    for name, app in assignment.apps.items():
+        if name in recorded:
+            unassigned.update(filter(assignment.is_essential, {*app.workloads, *app.routes, *app.claims} - recorded[name]))
+        elif context.migration.reached(f"app/{name}", "forgotten"):
+            unassigned.update(filter(assignment.is_essential, app.workloads))
+    return [str(key) for key in sorted(unassigned)]
 
 
 def _recorded_objects(context: Context, *, with_shared: bool = True) -> Mapping[str, frozenset[ObjectKey]]:
@@ -78,10 +74,7 @@ def _objects_of(inventory: AppInventory) -> Iterator[ObjectKey]:
     yield from (ObjectKey(CLAIM, volume.namespace, volume.claim) for volume in inventory.volumes)
 
 
-REFUSING_CHECK = "app-is-as-planned"  # the check id of the errors here; apps/workloads/running_app.py registers it
-
-
-def refuse(app: App, what: str, fix: Fixes = "", check: str = REFUSING_CHECK) -> NoReturn:
+def refuse(app: App, what: str, fix: Fixes = "", check: str = "app-is-as-planned") -> NoReturn:
     """The error with which discovery refuses an app that cannot be moved completely."""
     result = block(what, fix, cluster="source")
     raise Blocked(f"{app.name}: {what}", why=result.fix, check=check, result=result)

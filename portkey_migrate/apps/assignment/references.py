@@ -14,6 +14,7 @@ from typing import Any
 from portkey_migrate.apps.assignment.objects import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
 from portkey_migrate.apps.network.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
 from portkey_migrate.core.cluster.workloads import containers_of
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import kind_name
@@ -69,11 +70,8 @@ class References:
         self.companions: dict[ObjectKey, set[ObjectKey]] = defaultdict(set)
         self._services = LabelIndex((key, labels_of(index.objects[key])) for key in index.of_kind("Service"))
         self._named_in: dict[ObjectKey, set[ObjectKey]] = {}
-        self._claims_by_template: dict[tuple[str, str], list[ObjectKey]] = defaultdict(list)
-        for claim in index.of_kind(CLAIM):
-            template, _, ordinal = claim.name.rpartition("-")
-            if ordinal.isdigit():
-                self._claims_by_template[claim.namespace, template].append(claim)
+        numbered = ((claim, *claim.name.rpartition("-")) for claim in index.of_kind(CLAIM))
+        self._claims_by_template = grouped(((claim.namespace, template), claim) for claim, template, _, ordinal in numbered if ordinal.isdigit())
         readers: Mapping[str, Callable[[ObjectKey, Object], None]] = {
             "Service": self._service,
             "Endpoints": self._endpoints,

@@ -5,7 +5,6 @@ No cluster deploys that place, so a commit of the folder changes nothing until `
 
 from __future__ import annotations
 
-import hashlib
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,6 +13,7 @@ from posixpath import normpath
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Task, value_at
@@ -75,7 +75,7 @@ class TalosFolder:
     @property
     def digest(self) -> str:
         """Stands for the objects as they were written. The operator can edit their files without changing it."""
-        return hashlib.sha256(json.dumps([self.root, *self.objects], sort_keys=True).encode()).hexdigest()[:16]
+        return digest_of([self.root, *self.objects])
 
     @property
     def marker(self) -> Object:
@@ -88,12 +88,10 @@ class TalosFolder:
         texts = {
             "root.yaml": _text(self.root, "It deploys this folder. It does not prune, so a deleted file deletes no app."),
             MARKER_FILE: _text(self.marker, "It shows `migrate` that these files are live. You can delete it after `migrate finish`."),
-            **{
-                f"{key.kind.lower()}/{key.namespace}/{key.name}.yaml": _text(manifest)
-                for manifest in self.objects
-                for key in [ObjectKey.of(manifest)]
-            },
         }
+        for manifest in self.objects:
+            key = ObjectKey.of(manifest)
+            texts[f"{key.kind.lower()}/{key.namespace}/{key.name}.yaml"] = _text(manifest)
         texts["kustomization.yaml"] = _text({**_KUSTOMIZE, "resources": list(texts)}, "Add new apps here.")
         files = {f"{self.location.path}/{name}": text for name, text in texts.items()}
         if self.location.is_hidden:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.cluster.selectors import selector_keys, selects_labels
 from portkey_migrate.core.model import AppInventory, flatten, value_at
 
@@ -30,7 +29,7 @@ def rules_of(policy: Manifest) -> dict[str, Any]:
 
 
 def digest_of_rules(policy: Manifest) -> str:
-    return hashlib.sha256(json.dumps(rules_of(policy), sort_keys=True).encode()).hexdigest()[:16]
+    return digest_of(rules_of(policy))
 
 
 def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:
@@ -38,9 +37,9 @@ def applies_to(policy: Manifest, labels: Mapping[str, str]) -> bool:
     return selects_labels(value_at(policy, "spec.podSelector") or {}, labels)
 
 
-def restricts_callers(policies: Iterable[Manifest], labels: Mapping[str, str]) -> bool:
-    """Whether a Pod accepts only the connections that a policy allows. `policies`: those of its namespace."""
-    return any(applies_to(policy, labels) and "Ingress" in (value_at(policy, "spec.policyTypes") or ["Ingress"]) for policy in policies)
+def restricts_callers(policy: Manifest) -> bool:
+    """Whether the Pods that a policy selects accept only the connections that some policy allows."""
+    return "Ingress" in (value_at(policy, "spec.policyTypes") or ["Ingress"])
 
 
 def allows_calls_by_labels(policy: Manifest, namespace: str, labels: Mapping[str, str]) -> bool:

@@ -227,6 +227,14 @@ def readable(context: Context, side: str, kind: str) -> Sequence[Manifest] | Non
         return None
 
 
+def object_if_served(context: Context, ref: Ref) -> Manifest | None:
+    """An object whose kind the cluster need not serve."""
+    try:
+        return context.get(ref).object
+    except NotServed:
+        return None
+
+
 def _gateway_key(route: ObjectKey, parent: Manifest) -> ObjectKey:
     return ObjectKey(GATEWAY, parent.get("namespace") or route.namespace, str(parent.get("name")))
 

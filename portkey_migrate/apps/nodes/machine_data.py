@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, Protocol
 
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.fence_policy import TEMPLATES
+from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.storage import longhorn
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.core.cluster.computed_once import computed_once
@@ -28,6 +29,7 @@ Object = Mapping[str, Any]
 
 #: The keys below `leave-behind` in phases/migration.yaml.
 CLAIMS, VOLUMES, HOST_PATHS, NFS, CEPH = "claims", "volumes", "host-paths", "nfs", "ceph"
+_CEPH_DRIVER = ".csi.ceph.com"  # how its name ends
 _CEPH_DAEMONS = ("rook-ceph-osd", "rook-ceph-mon")  # values of the label `app`
 #: Claims with a second copy: of a trial restore, and the clone, the restore and the cache of VolSync. Their volumes can outlast them.
 _COPIES = re.compile(r"pm-trial-.*|volsync-.*-(src|dest|cache)")
@@ -87,6 +89,7 @@ class Data(NamedTuple):
     volume: str = ""  # its PersistentVolume on K3s
     user: str = ""  # of a folder of a node: "KIND namespace/name" of the workload or the Pod that mounts it
     replicas: frozenset[str] | None = None  # only of a Longhorn volume: the Ready machines that are known to have a healthy replica
+    is_on_ceph: bool = False
 
 
 class _PodOwner(NamedTuple):
@@ -140,12 +143,12 @@ class MachineData:
             claim = f"{reference.get('namespace')}/{reference.get('name')}"
             if not machines:
                 continue
-            replicas = self._healthy_replicas(volume)
+            replicas, is_on_ceph = self._healthy_replicas(volume), str(value_at(volume, "spec.csi.driver")).endswith(_CEPH_DRIVER)
             if name in claims or value_at(volume, "status.phase") == "Bound":
-                yield Data(CLAIMS, claim, f"claim {claim}{place}", machines, name, replicas=replicas)
+                yield Data(CLAIMS, claim, f"claim {claim}{place}", machines, name, replicas=replicas, is_on_ceph=is_on_ceph)
             else:
                 what = f"volume {name}{place}" + (f", whose claim {claim} was deleted" if reference else "")
-                yield Data(VOLUMES, name, what, machines, name, replicas=replicas)
+                yield Data(VOLUMES, name, what, machines, name, replicas=replicas, is_on_ceph=is_on_ceph)
 
     def _place_of(self, volume: Object) -> tuple[str, frozenset[str]]:
         """How a PersistentVolume is stored, and on which machines of K3s."""
@@ -155,7 +158,7 @@ class MachineData:
         if driver == longhorn.DRIVER:
             replicas = longhorn.replicas_of(volume, self.cluster.list(self.side, "Replica"))
             return " on Longhorn", frozenset(str(value_at(replica, "spec.nodeID")) for replica in replicas) or frozenset(self._nodes)
-        if driver.endswith(".csi.ceph.com"):
+        if driver.endswith(_CEPH_DRIVER):
             return " on Ceph", self.ceph_machines()
         if value_at(volume, "spec.local") or value_at(volume, "spec.hostPath"):
             terms = value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms")
@@ -322,6 +325,6 @@ def _is_address(server: str) -> bool:
 
 def _is_service(service: Object, server: str, *, inside: bool) -> bool:
     """Whether an address or a name is that of a Service. `inside`: also those that only its own cluster reaches."""
-    outside = [entry.get("ip") for entry in value_at(service, "status.loadBalancer.ingress") or ()] + (value_at(service, "spec.externalIPs") or [])
+    outside = [*published_addresses(service), *(value_at(service, "spec.externalIPs") or ())]
     name = f"{service['metadata']['name']}.{service['metadata']['namespace']}"
     return server in outside or (inside and (server in (value_at(service, "spec.clusterIP"), name) or f"{server}.".startswith(f"{name}.svc.")))

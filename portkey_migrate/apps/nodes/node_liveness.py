@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_node_ready, is_ready
 from portkey_migrate.core.cluster.names import is_copy_pod
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, unknown
 from portkey_migrate.systems.kube import kube_of
@@ -29,12 +30,10 @@ def app_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
     if found is None:
         return []
     out = {(member.namespace, pod["metadata"]["name"]): pod for member in found.members for pod in context.pods(member.ref(side))}
-    claims: dict[str, set[str]] = {}
-    for namespace, _, claim in (name.partition("/") for name in found.own_claims):
-        claims.setdefault(namespace, set()).add(claim)
+    claims = grouped(name.partition("/")[::2] for name in found.own_claims)
     for namespace, mounted in claims.items():
         for pod in context.list(side, "Pod", namespace):
-            if mounted & claims_of(pod) and not is_finished(pod) and not is_copy_pod(pod):
+            if claims_of(pod).intersection(mounted) and not is_finished(pod) and not is_copy_pod(pod):
                 out.setdefault((namespace, pod["metadata"]["name"]), pod)
     return list(out.values())
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
+from portkey_migrate.apps.network.route_addresses import object_if_served
 from portkey_migrate.apps.objects.arrival import version_of
 from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
@@ -16,7 +17,6 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, workload_kind
-from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -44,7 +44,7 @@ def changes_since_prepared(context: Context) -> list[str]:
     for key, version in ((ObjectKey.parse(name), version) for name, version in inventory.versions):
         manifest = assignment.objects.get(key)
         if manifest is None:
-            changes += [f"{key} was deleted"] if not has_copies or _on_target(context, key) is not None else []
+            changes += [f"{key} was deleted"] if not has_copies or object_if_served(context, key.ref("target")) is not None else []
         elif has_copies and version_of(key, manifest, inventory) != version and not _is_same_on_target(context, key):
             changes.append(f"{key} was changed")
     return [*changes, *scaled(inventory, assignment.objects)]
@@ -56,18 +56,12 @@ def _would_move(key: ObjectKey) -> bool:
 
 def _lacks(context: Context, key: ObjectKey) -> bool:
     """Whether Talos lacks an object. It has a ServiceAccount `default` in any case, but not what was added to it."""
-    return not _is_same_on_target(context, key) if (key.kind, key.name) == ("ServiceAccount", "default") else _on_target(context, key) is None
-
-
-def _on_target(context: Context, key: ObjectKey) -> Mapping[str, Any] | None:
-    try:
-        return context.get(key.ref("target")).object
-    except NotServed:
-        return None
+    is_default = (key.kind, key.name) == ("ServiceAccount", "default")
+    return not _is_same_on_target(context, key) if is_default else object_if_served(context, key.ref("target")) is None
 
 
 def _is_same_on_target(context: Context, key: ObjectKey) -> bool:
-    original, copy = context.get(key.ref("source")).object, _on_target(context, key)
+    original, copy = context.get(key.ref("source")).object, object_if_served(context, key.ref("target"))
     if original is None or copy is None:
         return False
     if key.kind == "Secret":

@@ -25,10 +25,12 @@ def objects_to_copy(names: Iterable[str], inventory: AppInventory, context: Cont
     """Those of these objects that no other step creates, and what comes with them, each after those that it needs."""
     secrets = (*inventory.secrets, *inventory.tls_secrets, *_backup_repositories(inventory, context))
     with_own_steps = {f"Secret/{name}" for name in secrets}
-    copied = [name for name in names if rule_of(kind_in(name)).is_copied and name not in with_own_steps and not _is_made_by_kubernetes(name, context)]
-    for name in copied:
-        _refuse_webhook_for_others(name, context)
-    return in_order([*copied, *(related for name in copied for related in _related(name, context))])
+    keys = (ObjectKey.parse(name) for name in names if name not in with_own_steps)
+    copied = [key for key in keys if rule_of(key.kind).is_copied and not _is_made_by_kubernetes(key.ref("source"), context)]
+    for key in copied:
+        _refuse_webhook_for_others(key.ref("source"), context)
+    endpoints = [key._replace(kind="Endpoints") for key in copied if key.kind == "Service" and _has_own_endpoints(key.ref("source"), context)]
+    return in_order(map(str, [*copied, *endpoints]))
 
 
 def refuse_unlisted_kinds(inventory: AppInventory, context: Context) -> None:
@@ -60,31 +62,25 @@ def copy_objects(inventory: AppInventory) -> list[Item]:
     return steps
 
 
-def _on_source(name: str) -> Ref:
-    return Ref("source", *name.split("/", 2))
-
-
 def _backup_repositories(inventory: AppInventory, context: Context) -> Iterator[str]:
     """An unchanged copy of these Secrets would let both clusters write to one repository."""
     for backup in inventory.backups:
-        ref = _on_source(f"ReplicationSource/{backup}")
+        ref = Ref("source", "ReplicationSource", *backup.split("/"))
         yield f"{ref.namespace}/{value_at(context.get(ref).object, 'spec.restic.repository')}"
 
 
-def _is_made_by_kubernetes(name: str, context: Context) -> bool:
+def _is_made_by_kubernetes(ref: Ref, context: Context) -> bool:
     """Each namespace gets a ServiceAccount `default`. Only what somebody has added to it is carried over."""
-    ref = _on_source(name)
     if (ref.kind, ref.name) == ("ServiceAccount", "default"):
         account = context.get(ref).object
         return account is None or is_untouched_account(account)
     return (ref.kind, ref.name) == ("ConfigMap", "kube-root-ca.crt")
 
 
-def _refuse_webhook_for_others(name: str, context: Context) -> None:
+def _refuse_webhook_for_others(ref: Ref, context: Context) -> None:
     """The server of a webhook is stopped on Talos while its app is prepared. Kubernetes refuses each request for which it gets no answer."""
-    if kind_in(name) not in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"):
+    if ref.kind not in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"):
         return
-    ref = _on_source(name)
     for webhook in value_at(context.get(ref).object, "webhooks") or []:
         groups = [group for rule in webhook.get("rules") or [] for group in rule.get("apiGroups") or []]
         needs_the_app = webhook.get("failurePolicy") != "Ignore" and value_at(webhook, "clientConfig.service")
@@ -94,10 +90,11 @@ def _refuse_webhook_for_others(name: str, context: Context) -> None:
             raise Blocked(f"its webhook {webhook['name']} would refuse objects of other apps on Talos until the app runs there", why=fix)
 
 
-def _related(name: str, context: Context) -> list[str]:
-    related = rule_of(kind_in(name)).related
-    original = context.get(_on_source(name)).object if related else None
-    return [other for other in related(original) if context.get(_on_source(other)).object is not None] if related and original else []
+def _has_own_endpoints(ref: Ref, context: Context) -> bool:
+    """Kubernetes keeps the addresses of a Service with a selector. Its owner has written those of any other."""
+    service = context.get(ref).object
+    needs_them = service is not None and not value_at(service, "spec.selector") and value_at(service, "spec.type") != "ExternalName"
+    return needs_them and context.exists(Ref(ref.system, "Endpoints", ref.namespace, ref.name))
 
 
 def proposed_kinds(keys: Iterable[ObjectKey]) -> tuple[str, ...]:

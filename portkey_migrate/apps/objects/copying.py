@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.images import running_digests
+from portkey_migrate.apps.images import changed_images, running_digests
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.namespace import CopySecret
@@ -17,7 +17,9 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
@@ -112,21 +114,20 @@ class CopyObject(StepOnTalos):
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class
         if self.object_kind in WORKLOADS and context.app is not None and (path := f"{WORKLOADS[self.object_kind].template}.spec.volumes") in out:
-            out = _without_folders(out, path, sorted(folders_left_behind(context.app, context.plan)))
-            out[path] = with_claims(out[path], self.namespace, context.inventory)
+            volumes = _without_folders(out[path] or (), folders_left_behind(context.app, context.plan))
+            out[path] = with_claims(volumes, self.namespace, context.inventory)
         if self.object_kind in WORKLOADS and context.inventory is not None and pins_images(context.inventory):
-            out |= self._pinned_images(out, context)
+            out |= self._pinned_images(original, context)
         return {**out, **self._stopped(context)}
 
-    def _pinned_images(self, content: Fields, context: Context) -> Fields:
+    def _pinned_images(self, original: Mapping[str, Any], context: Context) -> Fields:
         """With data, both clusters must run the same version, and a tag can lead to another image now."""
         digests = running_digests(context, self._original)
-        out = {}
-        for part in ("initContainers", "containers"):
-            path = f"{WORKLOADS[self.object_kind].template}.spec.{part}"
-            if content.get(path):
-                out[path] = [_pinned(container, digests.get(container["name"], "")) for container in content[path]]
-        return out
+
+        def pinned(name: str, image: str) -> str:
+            return f"{image.partition('@')[0]}@{digests[name]}" if name in digests else image
+
+        return changed_images(self.object_kind, original, pinned)
 
 
 class CopyLabelledSecret(CopySecret):
@@ -159,15 +160,10 @@ def pins_images(inventory: AppInventory) -> bool:
     return bool(inventory.volumes or inventory.shares)
 
 
-def _without_folders(content: Fields, path: str, folders: Sequence[str]) -> dict[str, Any]:
+def _without_folders(volumes: Sequence[Mapping[str, Any]], folders: Collection[str]) -> list[Mapping[str, Any]]:
     """Replaces folders of a K3s node with empty ones. Talos can create folders only below /var, so the Pod would not start."""
-    volumes = content.get(path) or []
-    left = [value_at(one, "hostPath.path") is not None and str(one["hostPath"]["path"]).rstrip("/") in folders for one in volumes]
-    return {**content, path: [{"name": one["name"], "emptyDir": {}} if drop else one for one, drop in zip(volumes, left, strict=True)]}
-
-
-def _pinned(container: Mapping[str, Any], digest: str) -> dict[str, Any]:
-    return {**container, "image": f"{container['image'].partition('@')[0]}@{digest}"} if digest else dict(container)
+    paths = ((volume, value_at(volume, "hostPath.path")) for volume in volumes)
+    return [{"name": volume["name"], "emptyDir": {}} if path and path.rstrip("/") in folders else volume for volume, path in paths]
 
 
 # ---- whether the target can take them ----
@@ -191,7 +187,7 @@ def kinds_are_served(context: Context) -> CheckResult:
     values = {"value": len(problems), "threshold": 0, "cluster": "target"}
     if problems:
         names = ", ".join(examples[kind] for kind in problems)
-        return block("; ".join(problems.values()), f"install what defines it on Talos, or add to the app's `leave-behind`: {names}", **values)
+        return block("; ".join(problems.values()), Fix("install what defines it on Talos, or add to the app's `leave-behind`", names), **values)
     return ok(f"the target serves {listed(custom)}" if custom else "the move creates no custom resource", **values)
 
 
@@ -223,7 +219,7 @@ def _problem(kind: str, context: Context) -> str:
 # ---- objects of Helm ----
 
 _MANAGERS = "metadata.managedFields"
-_GIVEN = f"metadata.annotations.{escape_key('portkey-migrate.io/given-to-helm')}"
+_GIVEN = annotation_path("portkey-migrate.io/given-to-helm")
 #: Helm sets this label on each object. If no field had a manager, the next apply would give all of them to `before-first-apply`.
 _OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.io/managed-by": {}}}}
 

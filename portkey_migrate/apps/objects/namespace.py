@@ -21,6 +21,7 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Item, Undo
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import shell_word
@@ -30,7 +31,7 @@ from portkey_migrate.systems.kube import kube_of
 
 #: Labels and annotations that decide which Pods may run. Others are specific to a cluster and are not copied.
 _CARRIED = ("pod-security.kubernetes.io/", "volsync.backube/")
-_PRIVILEGED_MOVERS = f"metadata.annotations.{escape_key('volsync.backube/privileged-movers')}"
+_PRIVILEGED_MOVERS = annotation_path("volsync.backube/privileged-movers")
 _NOT_SELECTED = (*_CARRIED, "kubernetes.io/metadata.name", "portkey-migrate.io/")  # Talos gets them in other ways
 #: A quota accepts names of resources up to this length.
 _LONGEST = 63
@@ -49,23 +50,21 @@ class MakeNamespace(Step):
         return Ref("target", "Namespace", "", self.namespace)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        enforce = f"metadata.labels.{escape_key(ENFORCE)}"
         original = context.get(Ref("source", "Namespace", "", self.namespace)).object or {}
         selected = _selected_labels(original, context)
+        profile = {f"metadata.labels.{escape_key(ENFORCE)}": "privileged"} if self._needs_privileged(context) else {}
         if observed.object is not None:
             if context.inventory is not None and context.inventory.backups and (allowed := value_at(original, _PRIVILEGED_MOVERS)):
                 selected = {**selected, _PRIVILEGED_MOVERS: allowed}
             missing = {path: value for path, value in selected.items() if value_at(observed.object, path) is None}
             # Another app can have created it without the profile of this one.
-            return {**missing, enforce: "privileged"} if self._needs_privileged(context) else missing
+            return missing | profile
         out: dict[str, object] = {MADE_BY_FIELD: context.key, **selected}
         for part in ("labels", "annotations"):
             for key, value in original.get("metadata", {}).get(part, {}).items():
                 if key.startswith(_CARRIED):
                     out[f"metadata.{part}.{escape_key(key)}"] = value
-        if self._needs_privileged(context):
-            out[enforce] = "privileged"
-        return out
+        return {**out, **profile}
 
     def _needs_privileged(self, context: Context) -> bool:
         members = [member for member in (context.inventory.members if context.inventory is not None else ()) if member.namespace == self.namespace]
@@ -227,13 +226,14 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
     reused = {f"{volume.namespace}/{volume.claim}" for volume in inventory.reused}  # `claim-name-is-free` compares these with their volumes
     refs += [Ref("target", "PersistentVolumeClaim", *claim.split("/")) for claim in inventory.own_claims if claim not in reused]
     refs += [host.ref("target") for host in inventory.hosts if host.kind == "Ingress"]
-    existing = sorted({f"{ref.kind} {ref.name}" for ref in refs if ref.namespace == namespace and _is_taken(context, ref)})
+    taken = [ref for ref in refs if ref.namespace == namespace and _is_taken(context, ref)]
+    existing = sorted({f"{ref.kind} {ref.name}" for ref in taken})
     values = {"value": len(existing), "threshold": 0, "cluster": "target"}
     if existing and any(context.pods(member.ref("target")) for member in inventory.members if member.namespace == namespace):
         adopt = Fix("if you have moved it by hand, stop it on K3s, and then", f"migrate adopt {context.subject.replace('/', ' ')}")
         return block(f"it runs on Talos already, and also on K3s: {', '.join(existing[:5])}", [adopt, "if that is another app, rename it"], **values)
     if existing:
-        has_claim = any(name.startswith("PersistentVolumeClaim ") for name in existing)
+        has_claim = any(ref.kind == "PersistentVolumeClaim" for ref in taken)
         fix = f"{'save what the claim holds, which K3s may lack. Then ' if has_claim else ''}delete or rename these objects there"
         return block(f"namespace {namespace} on the target already has {', '.join(existing[:5])}", fix, **values)
     return ok(f"namespace {namespace} on the target has no object of the app", **values)
@@ -321,14 +321,9 @@ def secrets_are_there(context: Context) -> CheckResult:
     missing = [name for name in inventory.secrets if not context.exists(Ref("source", "Secret", *name.split("/")))]
     values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
     if missing:
-        return block(
-            f"missing on the source: {', '.join(missing)}",
-            [
-                Fix(to_copy=f"kubectl get externalsecret -n {shell_word(namespace)}")
-                for namespace in sorted({name.partition("/")[0] for name in missing})
-            ],
-            **values,
-        )
+        namespaces = sorted({name.partition("/")[0] for name in missing})
+        looks = [Fix(to_copy=f"kubectl get externalsecret -n {shell_word(namespace)}") for namespace in namespaces]
+        return block(f"missing on the source: {', '.join(missing)}", looks, **values)
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from portkey_migrate.apps.network.routes import GATEWAY_API, ROUTE_KINDS, TRAEFIK_GROUPS
 from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS
-from portkey_migrate.core.model import Fields, escape_key, flatten, value_at
+from portkey_migrate.core.model import Fields, escape_key, flatten
 
 Manifest = Mapping[str, Any]
 SUSPENDED: Fields = {"spec.suspend": True}
@@ -48,7 +48,6 @@ class Rule:
 
     is_copied: bool = True
     clean: Callable[[dict[str, Any]], None] | None = None  # changes the content, which has no metadata and no status
-    related: Callable[[Manifest], Iterable[str]] | None = None  # "KIND/namespace/name" of objects that come with it if they exist
     stopped: Fields = field(default_factory=dict)  # the copy is created with these fields, so that nothing runs
     deletes_others: bool = False  # unless it is stopped, its deletion deletes what it has deployed
     target_may_differ: bool = False  # an object of this name on the target is used as it is
@@ -61,12 +60,6 @@ def _clean_service(content: dict[str, Any]) -> None:
     ports = [{key: value for key, value in port.items() if key != "nodePort"} for port in spec.get("ports") or []]
     kept = {key: value for key, value in spec.items() if key not in (*_ADDRESSES, "ports")}
     content["spec"] = {**kept, **headless, **({"ports": ports} if ports else {})}
-
-
-def _endpoints_of(service: Manifest) -> Iterator[str]:
-    """Kubernetes keeps the addresses of a Service with a selector. Its owner has written those of any other."""
-    if not value_at(service, "spec.selector") and value_at(service, "spec.type") != "ExternalName":
-        yield f"Endpoints/{service['metadata']['namespace']}/{service['metadata']['name']}"
 
 
 def _clean_account(content: dict[str, Any]) -> None:
@@ -92,7 +85,7 @@ _RULES: Mapping[str, Rule] = {
     # Deleting it in a rollback would delete the objects of others.
     **dict.fromkeys(("CustomResourceDefinition", "Application", "ApplicationSet", "AppProject"), Rule(is_copied=False)),
     **dict.fromkeys(_CHART_SOURCES, Rule(target_may_differ=True)),
-    "Service": Rule(clean=_clean_service, related=_endpoints_of),
+    "Service": Rule(clean=_clean_service),
     "ServiceAccount": Rule(clean=_clean_account),
     "ClusterRole": Rule(clean=_clean_cluster_role),
     "Kustomization": Rule(stopped=SUSPENDED, deletes_others=True),

@@ -127,7 +127,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     if (inventory.owned or not inventory.shares) and (new := sorted(source.new_claims())):
         return block(f"K3s has got {listed(new)} since the app was prepared, and its data would not move", again, cluster="source")
     if unused := sorted(key.name for key in (mounted & filled) - target.used_by(target.own, CLAIM)):
-        fix = f"mount it there, or {again}"
+        fix = Fix(f"mount it there, or {again.text}", again.to_copy)
         return block(f"the app on Talos does not mount claim {listed(unused)}, so it would start without the data of K3s", fix, cluster="target")
     keys = {*map(ObjectKey.parse, (*inventory.owned, *inventory.shared, *(f"Secret/{name}" for name in inventory.secrets)))}
     # What Talos gets later, such as the Secret for its own backups, differs on purpose. So do the records of Helm.

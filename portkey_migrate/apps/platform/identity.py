@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -92,8 +91,11 @@ def _compare(context: Context) -> CheckResult:
     if source_ca and source_ca == target_ca:
         # If both clusters announce the same virtual address, requests reach one or the other at random.
         return block("both contexts trust the same CA", "in each kubeconfig, use the address of a node, or one that only this cluster has", **values)
-    if wrong := _swapped(runs):
-        return block(*wrong, **values)
+    if wrong := [side for side, (kind, _) in _WANTED.items() if runs[side].kind not in ("", kind)]:
+        problem = "; ".join(f"the {side} runs {runs[side].version}, not {_WANTED[side][1]}" for side in wrong)
+        if len(wrong) == len(_WANTED):
+            return block(f"the contexts are swapped: {problem}", "swap --source-context and --target-context", **values)
+        return block(problem, Fix("use another context", f"migrate preflight --{wrong[0]}-context NAME"), **values)
     doubts = [f"the {side} is not recognized as {name}: {runs[side].problem}" for side, (_, name) in _WANTED.items() if runs[side].problem]
     if doubts:
         return warn("; ".join(doubts), **values)
@@ -109,12 +111,3 @@ def _is_k3s(context: Context) -> CheckResult:
     if runs.problem:
         return warn(f"the source is not recognized as K3s: {runs.problem}", **values)
     return ok(f"the source runs {runs.version}; the target does not exist yet", **values)
-
-
-def _swapped(runs: Mapping[str, Distribution]) -> tuple[str, str] | None:
-    """The problem and its fix if a cluster runs another distribution than expected. None: there is no such problem."""
-    wrong = [side for side, (kind, _) in _WANTED.items() if runs[side].kind not in ("", kind)]
-    problem = "; ".join(f"the {side} runs {runs[side].version}, not {_WANTED[side][1]}" for side in wrong)
-    if len(wrong) == len(_WANTED):
-        return f"the contexts are swapped: {problem}", "swap --source-context and --target-context"
-    return (problem, f"use another context: migrate preflight --{wrong[0]}-context NAME") if wrong else None

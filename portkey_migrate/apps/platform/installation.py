@@ -112,7 +112,7 @@ class RunCommands(Step):
         return {"done": True}
 
     def sent_only(self, context: Context) -> Fields:
-        return {"run": self.run, "timeout": self.limit}
+        return {"run": tuple(self._filled_in(words, context) for words in self.run), "timeout": self.limit}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         if not self.undo:
@@ -127,8 +127,9 @@ class RunCommands(Step):
             return ok("was already done, nothing was run" if change.is_noop else answer.message)
         return not_yet(f"the commands have ended, but the task is not done: {answer.message}").changed(values={RETRY_AFTER: _PAUSE})
 
-    def _exit(self, context: Context) -> Outcome:
-        return commands_of(context).outcome(self.task, tuple(self.done))
+    def _filled_in(self, words: Words, context: Context) -> Words:
+        """A command with the placeholders replaced that only this step knows."""
+        return words
 
     def _evaluate_with_releases(self, context: Context, *, attempted: bool) -> CheckResult:
         """The Pods of a release also start if Helm has failed at a later object (facts/platform-components#helm).
@@ -156,7 +157,7 @@ class RunCommands(Step):
                 return context.migration.run_check(self.done)
             except (Unreachable, NotServed) as error:
                 return unknown(error.what)
-        ended = self._exit(context)
+        ended = commands_of(context).outcome(self.task, self._filled_in(tuple(self.done), context))
         return _unsuccessful(self.done, ended) if ended["code"] else ok(f"{shell_line(self.done[:1])} confirms it")
 
 
@@ -174,15 +175,8 @@ class SnapshotFiles(RunCommands):
     on_rollback = OnRollback.STAYS
     retry = Retry.AS_RECORDED  # a snapshot cannot be taken twice under one name
 
-    def sent_only(self, context: Context) -> Fields:
-        return {"run": tuple(_named(words, context) for words in self.run), "timeout": self.limit}
-
-    def _exit(self, context: Context) -> Outcome:
-        return commands_of(context).outcome(self.task, _named(tuple(self.done), context))
-
-
-def _named(words: Words, context: Context) -> Words:
-    return tuple(word.replace(f"{{{MOVE}}}", context.key) for word in words)
+    def _filled_in(self, words: Words, context: Context) -> Words:
+        return tuple(word.replace(f"{{{MOVE}}}", context.key) for word in words)
 
 
 # ---- charts ----

@@ -10,17 +10,17 @@ from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject
 from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, rule_of
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 
 #: Secrets that belong to one cluster.
-_NOT_COPIED = ("kubernetes.io/service-account-token", "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
+_NOT_COPIED = (ACCOUNT_TOKEN, "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
 #: By these annotations, cert-manager knows who has issued a certificate. Without them it requests a new one.
 _ISSUED = "cert-manager.io/"
 #: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
@@ -44,13 +44,13 @@ class SeedSecret(CopySecret):
         wanted = super().desired(observed, context)
         original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object or {}
         annotations = original.get("metadata", {}).get("annotations", {}).items() if observed.object is None else ()
-        return {**wanted, **{f"metadata.annotations.{escape_key(key)}": value for key, value in annotations if key.startswith(_ISSUED)}}
+        return {**wanted, **{annotation_path(key): value for key, value in annotations if key.startswith(_ISSUED)}}
 
     def sent_only(self, context: Context) -> Fields:
         original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object or {"metadata": {}}
         fields = {path: value for path, value in carried_metadata(original).items() if path.startswith("metadata.labels.")}
         if any(owner["kind"] == "SealedSecret" for owner in original["metadata"].get("ownerReferences") or ()):
-            fields[f"metadata.annotations.{escape_key('sealedsecrets.bitnami.com/managed')}"] = "true"  # else its owner may not change it
+            fields[annotation_path("sealedsecrets.bitnami.com/managed")] = "true"  # else its owner may not change it
         return {**fields, **super().sent_only(context)}
 
 
@@ -190,7 +190,7 @@ _WORDS = {
     "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
 }
 #: The copies stay: the components that use them would generate new passwords and request new certificates.
-SEED_TASKS = tuple(Method(name, seed_items, nothing_to_undo, 0.0, (), _WORDS, kind="task") for name in _SELECTIONS)
+SEED_TASKS = tuple(Method(name, seed_items, nothing_to_undo, words=_WORDS, kind="task") for name in _SELECTIONS)
 
 
 # ---- tasks with `copies` ----
@@ -204,4 +204,4 @@ def _copy_settings(task: Task, inventory: None) -> Recipe:
 
 
 _WORDS_OF_SETTINGS = {**_WORDS, "moves": "copies the objects in `copies`"}
-SEED_TASKS += (Method(COPY_SETTINGS, _copy_settings, nothing_to_undo, 0.0, (), _WORDS_OF_SETTINGS, kind="task"),)
+SEED_TASKS += (Method(COPY_SETTINGS, _copy_settings, nothing_to_undo, words=_WORDS_OF_SETTINGS, kind="task"),)

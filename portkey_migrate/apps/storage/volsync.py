@@ -22,6 +22,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import Sharing, Step
 
@@ -52,12 +53,9 @@ def saved_snapshot(status: object, *, new: bool = False) -> CheckResult:
         return block(f"the newest sync of VolSync ended with {result}", result=result)
     if nothing := _NOTHING.search(logs) or (None if new else _NEW.search(logs)):
         return block(f"VolSync reports Successful, but its log says {nothing.group(0)!r}", result=result)
-    found = _SAVED.search(logs)
-    return (
-        ok(f"restic snapshot {found.group(1)}", snapshot=found.group(1))
-        if found
-        else unknown("the log of VolSync does not say that a snapshot was saved")
-    )
+    if found := _SAVED.search(logs):
+        return ok(f"restic snapshot {found[1]}", snapshot=found[1])
+    return unknown("the log of VolSync does not say that a snapshot was saved")
 
 
 def last_sync_start(status: Mapping[str, object]) -> float | None:
@@ -130,7 +128,7 @@ def is_deployed_by_flux(context: Context) -> bool:
 # ---- the backup before the downtime ----
 
 MANUAL = "spec.trigger.manual"
-REQUESTED_AT = "metadata.annotations.portkey-migrate\\.io/asked-at"
+REQUESTED_AT = annotation_path("portkey-migrate.io/asked-at")
 _ROUNDING = 2.0  # seconds by which the start of a sync can look too early (facts/volsync#start-of-a-sync)
 
 
@@ -186,10 +184,7 @@ def backup_result(observed: Observation, tag: str, requested_at: str, watch: Ref
 _REPOSITORY = "RESTIC_REPOSITORY"
 SECRET_FIELD = "spec.restic.repository"  # noqa: S105 (a field path)
 #: With these, Flux leaves an object as it is (facts/flux#drift).
-NOT_RECONCILED = {
-    f"metadata.annotations.{escape_key(key)}": "disabled"
-    for key in ("kustomize.toolkit.fluxcd.io/reconcile", "helm.toolkit.fluxcd.io/driftDetection")
-}
+NOT_RECONCILED = {annotation_path(key): "disabled" for key in ("kustomize.toolkit.fluxcd.io/reconcile", "helm.toolkit.fluxcd.io/driftDetection")}
 
 
 class CopyBackupRepository(Step):

@@ -9,16 +9,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import cached_property
-from typing import Any
 
-from portkey_migrate.apps.assignment.objects import prefixes
+from portkey_migrate.apps.assignment.objects import Object, prefixes
 from portkey_migrate.apps.nodes.machine_data import Data, Lister, MachineData, only_node
 from portkey_migrate.apps.storage.nfs import is_smb, share_of
 from portkey_migrate.core.cluster.names import CEPH_RBD, LOCAL_PATH, MADE_BY_FIELD
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.ways import COPY, REBIND, REMOUNT
-
-Object = Mapping[str, Any]
 
 NFS, SMB, CEPHFS, LONGHORN, HOST_PATH = "nfs", "smb", "cephfs", "longhorn", "host-path"
 #: By the end of the name of a CSI driver. Rook puts its namespace before those of Ceph.

@@ -47,12 +47,13 @@ def target_admits_the_pods(context: Context) -> CheckResult:
 @check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
-    inventory, unmatched, is_final, fix = inventory_of(context), [], context.has_target, ""
+    inventory, unmatched, is_final, is_detected, fix = inventory_of(context), [], context.has_target, True, ""
     for member in starting_members(inventory_of(context)):
         copy = context.get(member.ref("target")).object if context.has_target else None
         spec = running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
         if demands_of(spec) and not _has_a_node(context, spec):
             unmatched.append(f"{member.kind} {member.name} ({', '.join(demands_of(spec))})")
+            is_detected &= any(_DETECTED_LABEL in demand for demand in demands_of(spec))
             fix = _BY_NAME if named_nodes(spec) else "give a node of Talos these labels, or let the selector match on both clusters"
             # Git can have another selector for Talos.
             is_final &= copy is not None or not (context.uses("target", ARGOCD) and inventory.applications)
@@ -62,7 +63,6 @@ def node_selectors_match(context: Context) -> CheckResult:
     if not context.has_target:
         return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
     # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
-    is_detected = all(_DETECTED_LABEL in workload for workload in unmatched)
     is_carried = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
     return (block if is_final and not is_carried else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)
 
@@ -143,8 +143,10 @@ def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tupl
 def differences_by_admission(templates: tuple[Spec, Spec], pods: tuple[Spec, Spec]) -> Iterator[str]:
     """What the two clusters make differently of the same template, each pair with K3s first. Templates that differ are the owner's choice."""
     (stated, stated_on_talos), (on_k3s, on_talos) = map(_traits, templates), map(_traits, pods)
+    containers = {container["name"] for container in containers_of(pods[0])}
+    limits = {trait for container in containers_of(pods[1]) if container["name"] in containers for trait in _limits(container)}
     for trait in dict.fromkeys((*on_k3s, *on_talos)):
-        is_gain = trait not in on_k3s and not (" limit of " in trait and f"container {trait.rpartition(' ')[2]}" in on_k3s)
+        is_gain = trait not in on_k3s and trait not in limits
         if on_k3s.get(trait) != on_talos.get(trait) and stated.get(trait) == stated_on_talos.get(trait) and not is_gain:
             yield f"{trait}: {on_k3s.get(trait, 'none')} on K3s, {on_talos.get(trait, 'none')} on Talos"
 
@@ -154,8 +156,12 @@ def _traits(spec: Spec) -> dict[str, Any]:
     traits |= {f"registry login {secret.get('name')}": "present" for secret in spec.get("imagePullSecrets") or []}
     for container in containers_of(spec):
         traits[f"container {container['name']}"] = "present"
-        traits |= {f"{name} limit of {container['name']}": limit for name, limit in (value_at(container, "resources.limits") or {}).items()}
+        traits |= _limits(container)
     return {trait: value for trait, value in traits.items() if value}
+
+
+def _limits(container: Spec) -> dict[str, Any]:
+    return {f"{name} limit of {container['name']}": limit for name, limit in (value_at(container, "resources.limits") or {}).items()}
 
 
 def reason_of(tried: Mapping[str, Any]) -> str:

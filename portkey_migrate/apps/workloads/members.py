@@ -122,8 +122,8 @@ def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey
     if key.kind not in WORKLOADS:
         if "." in key.kind:
             what = f"{key.kind} {key.namespace}/{key.name} is run by an operator that `migrate` cannot stop and start"
-            stop = f"say in phases/apps.yaml how it is stopped, such as stop: {{{key.kind}: {{spec.replicas: 0}}}}"
-            refuse(app, what, Fix(f"{stop}. Or move it yourself, and add leave-behind", f"[{key}]"))
+            stop = Fix("say in phases/apps.yaml how it is stopped, such as", f"stop: {{{key.kind}: {{spec.replicas: 0}}}}")
+            refuse(app, what, [stop, Fix("or move it yourself, and add", f"leave-behind: [{key}]")])
         fix = Fix("run it as a Deployment, or if the app does not need it", f"phases/apps.yaml: leave-behind: [{key}]")
         refuse(app, f"{key.kind} {key.namespace}/{key.name} belongs to no Deployment, StatefulSet, DaemonSet or CronJob", fix)
     if workload_kind(key.kind).template or workload_kind(key.kind).creates:

@@ -85,7 +85,7 @@ def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, An
     containers = [(pod["metadata"]["name"], status) for pod in pods if not is_ready(pod) for status in _container_statuses(pod) if _has_log(status)]
     if not containers:
         return []
-    pod, status = next((entry for entry in containers if _exit_status(entry[1])), containers[0])
+    pod, status = next((entry for entry in containers if _last_run(entry[1]).get("exitCode")), containers[0])
     name = str(status["name"])
     restarted = value_at(status, "state.running") is not None and value_at(status, "lastState.terminated") is not None
     out = []
@@ -116,8 +116,8 @@ def _has_log(status: Mapping[str, Any]) -> bool:
     return not status.get("ready") and any(value_at(status, path) for path in ("state.running", "state.terminated", "lastState.terminated"))
 
 
-def _exit_status(status: Mapping[str, Any]) -> int:
-    return int((value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}).get("exitCode") or 0)
+def _last_run(status: Mapping[str, Any]) -> Mapping[str, Any]:
+    return value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}
 
 
 def problems_of(pod: Mapping[str, Any]) -> Iterator[str]:
@@ -131,7 +131,7 @@ def problems_of(pod: Mapping[str, Any]) -> Iterator[str]:
         waiting = value_at(status, "state.waiting") or {}
         if waiting.get("reason") and waiting["reason"] not in _STARTING:
             yield _text(f"container {status.get('name')}: {waiting['reason']}", waiting.get("message"))
-        ended = value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {}
+        ended = _last_run(status)
         if ended.get("exitCode"):
             last = (str(ended.get("message") or "").strip().splitlines() or [""])[-1]
             yield _text(f"container {status.get('name')} ended with status {ended['exitCode']}", last)
@@ -170,7 +170,7 @@ def cannot_start(pods: Sequence[Mapping[str, Any]]) -> bool:
 
 def _keeps_crashing(pod: Mapping[str, Any], since: str) -> bool:
     restarted = (status for status in _container_statuses(pod) if status.get("restartCount", 0) >= _RESTARTS and not status.get("ready"))
-    runs = (value_at(status, "state.terminated") or value_at(status, "lastState.terminated") or {} for status in restarted)
+    runs = (_last_run(status) for status in restarted)
     return not any(hanging_containers(pod)) and any(str(run.get("startedAt") or "") > since for run in runs)
 
 

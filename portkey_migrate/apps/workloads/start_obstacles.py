@@ -13,7 +13,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
 from portkey_migrate.core.cluster.workloads import containers_of, is_selected, pod_spec
-from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
@@ -43,11 +43,9 @@ def _scalers(context: Context) -> Iterator[CheckResult]:
             yield warn(f"{name} stays paused until you remove its annotation {_PAUSED}, after the move")
     for member in inventory.members if is_prepared and not context.migration.reached(context.subject, "started") else ():
         if f"scale-up:target/{member.label}" not in context.changes and (replicas := replicas_now(context, member.ref("target"))):
-            stop = [
-                FileEdit(to_copy="# pause what scales it on Talos, then:"),
-                Fix(to_copy=_kubectl(context, member.ref("target"), "scale", "--replicas=0")),
-            ]
-            yield block(f"something has scaled {member.kind} {member.name} to {replicas} on Talos, where it has to be stopped", stop)
+            stop = Fix(to_copy=_kubectl(context, member.ref("target"), "scale", "--replicas=0"))
+            fix = [*file_lines("# pause what scales it on Talos, then:"), stop]
+            yield block(f"something has scaled {member.kind} {member.name} to {replicas} on Talos, where it has to be stopped", fix)
 
 
 def _kubectl(context: Context, ref: Ref, verb: str, *arguments: str) -> str:

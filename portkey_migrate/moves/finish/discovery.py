@@ -12,6 +12,7 @@ from portkey_migrate.apps.fence import Fence, LabelFence, MakeFencePolicy
 from portkey_migrate.apps.fence_policy import BINDING, POLICY
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.temporary import LABEL
+from portkey_migrate.apps.storage.helper_pods import is_for_one_pod
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ENTRANCE, MADE_BY_FIELD, STAND_IN_FIELD, fence_label, is_relay, lineage_of
 from portkey_migrate.core.errors import NotServed
@@ -202,7 +203,7 @@ def can_be_discarded(folder: Ref, context: Context) -> bool:
     if folder.system != "target":
         return False
     claim = context.get(Ref("target", "PersistentVolumeClaim", folder.namespace, folder.name.partition("/")[0])).object
-    return claim is not None and "ReadWriteOncePod" not in (value_at(claim, "spec.accessModes") or ())
+    return claim is not None and not is_for_one_pod(claim)
 
 
 def _k3s_disks(task: Task, context: Context) -> list[Ref]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.storage.helper_pods import node_of_app, placed, why_it_failed
@@ -101,10 +101,10 @@ class DiscardKeptFiles(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A Pod that cannot be scheduled never reaches its deadline, so the time is also counted here."""
-        pod, now = context.get(change.ref).object, context.clock.monotonic()
+        pod = context.get(change.ref).object
         if value_at(pod, "status.phase") == "Succeeded":
             return ok(f"{self.folder} is deleted")
-        is_late = now - context.observations.setdefault(f"began:{self.pod}", now) > _DISCARD_SECONDS
+        is_late = context.seconds_since(f"began:{self.pod}") > _DISCARD_SECONDS
         late = f"has not ended: {why_it_waits(context.systems['target'], change.ref)}" if is_late else ""
         if failure := "was deleted" if pod is None else why_it_failed(pod) or late:
             what = f"{self.folder} stays in claim {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
@@ -128,8 +128,3 @@ class DropRestorePoint(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None
-
-
-def discard_kept_files(namespace: str, claim: str, folder: str) -> Sequence[Step]:
-    step = DiscardKeptFiles(namespace, claim, folder)
-    return step, RemoveTemporary("Pod", namespace, step.pod)

@@ -18,10 +18,10 @@ from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
 from portkey_migrate.moves.finish.leftovers import (
     EMPTY_NAMESPACE,
     KEPT_FILES,
+    DiscardKeptFiles,
     DropRestorePoint,
     RemoveEmptyNamespace,
     RemoveFromK3s,
-    discard_kept_files,
 )
 
 DISKS = {step.kind: step for step in (DeleteK3sDisk, DeleteK3sEfiDisk)}
@@ -52,7 +52,8 @@ def forward(task: Task, changes: CopiedObjects | None) -> Recipe:
 
 def steps_for(ref: Ref) -> Sequence[Step]:
     if ref.kind == KEPT_FILES:
-        return discard_kept_files(ref.namespace, *ref.name.split("/", 1))
+        discard = DiscardKeptFiles(ref.namespace, *ref.name.split("/", 1))
+        return [discard, RemoveTemporary("Pod", ref.namespace, discard.pod)]
     if ref.kind == RestorePolicy.kind:
         return [RestorePolicy(ref.name)]
     if ref.kind == EMPTY_NAMESPACE:

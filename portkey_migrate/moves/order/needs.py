@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -23,6 +22,7 @@ from portkey_migrate.core.cluster.drained_pods import has_to_move
 from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App, Node, Plan, value_at, ways
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, EXPORT, REPLICATE
@@ -145,11 +145,9 @@ class Needs:
     @cached_property
     def _running(self) -> Mapping[ObjectKey, Sequence[Object]]:
         """The Pods that have a node, by their workload."""
-        index, pods = self.assignment.index, defaultdict[ObjectKey, list[Object]](list)
-        for key, pod in index.objects.items():
-            if key.kind == "Pod" and value_at(pod, "spec.nodeName") in self._k3s_nodes and not is_finished(pod):
-                pods[index.top(key)].append(pod)
-        return dict(pods)
+        index = self.assignment.index
+        pods = ((key, pod) for key, pod in index.objects.items() if key.kind == "Pod" and not is_finished(pod))
+        return grouped((index.top(key), pod) for key, pod in pods if value_at(pod, "spec.nodeName") in self._k3s_nodes)
 
     def _pods_of(self, workload: ObjectKey) -> Sequence[Object]:
         """Its running Pods, or else those that it asks for, if K3s could run them."""
@@ -196,13 +194,10 @@ class Needs:
     @cached_property
     def apps(self) -> Mapping[str, AppNeeds]:
         """Those with a workload on K3s."""
-        data, copied = defaultdict[str, list[Data]](list), defaultdict[str, list[Mount]](list)
-        for name, found in self._data():
-            data[name].append(found)
-        for mount in list_mounts(self.assignment, self.plan):
-            if mount.apps and mount.way in (COPY, EXPORT, REPLICATE):
-                copied[mount.apps[0]].append(mount)
-        return {name: self._app(app, data[name], copied[name]) for name, app in self.plan.apps.items() if self.assignment.apps[name].workloads}
+        data, mounts = grouped(self._data()), list_mounts(self.assignment, self.plan)
+        copied = grouped((mount.apps[0], mount) for mount in mounts if mount.apps and mount.way in (COPY, EXPORT, REPLICATE))
+        apps = (app for app in self.plan.apps.values() if self.assignment.apps[app.name].workloads)
+        return {app.name: self._app(app, data.get(app.name, []), copied.get(app.name, [])) for app in apps}
 
     def _app(self, app: App, data: Sequence[Data], copied: Sequence[Mount]) -> AppNeeds:
         if app.name in self.moved:
@@ -255,7 +250,7 @@ class Needs:
             kind, _, name = f"{CLAIM} {data.name}".partition(" ") if data.key == CLAIMS else data.user.partition(" ")
             place = self.assignment.places.get(ObjectKey(kind, *name.partition("/")[::2]))
             if place is not None and data.name not in (left.rstrip("/") for left in self.plan.leave_behind.get(data.key, ())):
-                yield from ((app, data._replace(machines=self.ceph) if data.what.endswith(" on Ceph") else data) for app in place.apps)
+                yield from ((app, data._replace(machines=self.ceph) if data.is_on_ceph else data) for app in place.apps)
 
 
 def _allowed(pod: Object, nodes: Iterable[tuple[str, Object]]) -> frozenset[str]:

@@ -274,18 +274,14 @@ def _granted(context: Context, node: Node, privileges: Iterable[str]) -> dict[st
 
 def calls_of(method: Method, entry: Entry, context: Context) -> list[PlannedCall]:
     """All calls that the recipe may send, forward and in a rollback, and what the products of both clusters read."""
-    out = {}
-    for call in platforms.reads(context.inventory, context) if context.inventory is not None else ():
-        out[call.verb, call.ref.system, call.ref.kind, call.ref.namespace] = call
+    calls = platforms.reads(context.inventory, context) if context.inventory is not None else []
     forward, back = (recipe(entry, context.subject_inventory) for recipe in (method.forward, method.back))
     if method.before_target and not context.has_target:  # on a new cluster, `migrate` is its administrator
         forward = {state: forward[state] for state in method.before_target}
-        out = {key: call for key, call in out.items() if call.ref.system != "target"}
-    for recipe in (forward, back):
-        for item in chain.from_iterable(recipe.values()):
-            for verb, ref in _possible_calls(item, context) if isinstance(item, Step) else ():
-                out[verb, ref.system, ref.kind, ref.namespace] = PlannedCall(verb, ref)
-    return list(out.values())
+        calls = [call for call in calls if call.ref.system != "target"]
+    steps = (item for item in chain(*forward.values(), *back.values()) if isinstance(item, Step))
+    calls += (PlannedCall(verb, ref) for step in steps for verb, ref in _possible_calls(step, context))
+    return list({(call.verb, call.ref.system, call.ref.kind, call.ref.namespace): call for call in calls}.values())
 
 
 def _possible_calls(step: Step, context: Context) -> Sequence[tuple[str, Ref]]:

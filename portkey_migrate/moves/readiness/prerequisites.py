@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.gitops.argocd.applications import generators_in, is_automated
-from portkey_migrate.apps.gitops.argocd.checks import TOLERATED, objects
-from portkey_migrate.apps.images import digest
+from portkey_migrate.apps.gitops.argocd.checks import objects, tolerates_pause
+from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
+from portkey_migrate.apps.images import digest, image_ids
+from portkey_migrate.apps.storage.volsync import uses_restic
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import containers_of
+from portkey_migrate.core.cluster.workloads import containers_of, is_owned, pod_spec
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
@@ -18,10 +22,13 @@ from portkey_migrate.core.text import count, shell_word
 from portkey_migrate.data.backups import KEEPS, keeps_enough
 
 _OPTIONS = "argocd.argoproj.io/sync-options"
-_TRACKED = "argocd.argoproj.io/tracking-id"
 #: Generators that create an Application for each new folder, repository or cluster, without a list of names.
 _OPEN = frozenset({"git", "scmProvider", "pullRequest", "clusters", "plugin", "clusterDecisionResource"})
 _MOVES = frozenset({"", "HEAD", "main", "master"})
+_FROZEN = {
+    "Application": ("spec: {source: {targetRevision: k3s-frozen}}",),
+    "ApplicationSet": ("spec:", "  generators: [{git: {revision: k3s-frozen}}]", "  template: {spec: {source: {targetRevision: k3s-frozen}}}"),
+}
 
 
 def _apps(plan: Plan, but: str = "") -> frozenset[str]:
@@ -43,14 +50,8 @@ def _lines(*parts: Iterable[str]) -> list[Fix]:
 @check(for_tasks=True, scenario="pause-not-tolerated", sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal")
 def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster reverts the sync policy of its Applications. Otherwise a paused sync resumes within a second."""
-    all_, reverting = 0, []
-    for side in context.sides:
-        for application_set in objects(context, side, "ApplicationSet"):
-            all_ += 1
-            ignored = [part for part in value_at(application_set, "spec.ignoreApplicationDifferences") or [] if not part.get("name")]
-            pointers = {pointer for part in ignored for pointer in part.get("jsonPointers") or []}
-            if not pointers & TOLERATED and value_at(application_set, "spec.syncPolicy.applicationsSync") != "create-only":
-                reverting.append((side, _named(application_set)))
+    sets = [(side, found) for side in context.sides for found in objects(context, side, "ApplicationSet")]
+    reverting = [(side, _named(found)) for side, found in sets if not tolerates_pause(found)]
     values = {"value": len(reverting), "threshold": 0, "cluster": "both"}
     if reverting:
         fix = _lines(*(
@@ -58,7 +59,7 @@ def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
             for side, name in reverting
         ))  # fmt: skip
         return block(f"these ApplicationSets revert a sync pause at once: {', '.join(f'{name} ({side})' for side, name in reverting)}", fix, **values)
-    return ok(f"{all_} of {all_} ApplicationSets do not revert a sync pause", **values)
+    return ok(f"{len(sets)} of {len(sets)} ApplicationSets do not revert a sync pause", **values)
 
 
 @check(for_tasks=True, scenario="source-not-frozen", sources="facts/argo-cd#frozen-revision")
@@ -74,41 +75,30 @@ def source_is_frozen(context: Context) -> CheckResult:
     }
     if unfrozen:
         now = min(revision or "HEAD" for _, revision in unfrozen)
-        sets = sorted({what for what, _ in unfrozen if what.startswith("ApplicationSet")}) or sorted({what for what, _ in unfrozen})
-        fix = [Fix(to_copy=f"git tag k3s-frozen -- {shell_word(now)} && git push origin k3s-frozen"), *_lines(*map(_frozen, sets))]
+        names = grouped(sorted({what for what, _ in unfrozen}))
+        kind = "ApplicationSet" if "ApplicationSet" in names else "Application"
+        fix = [Fix(to_copy=f"git tag k3s-frozen -- {shell_word(now)} && git push origin k3s-frozen")]
+        fix += _lines(*((f"# source: {kind} {name}", *_FROZEN[kind]) for name in names[kind]))
+        counted = " and ".join(count(len(found), kind) for kind, found in names.items())
         moving = ", ".join(revision or "HEAD" for revision in values["value"])
-        return block(f"{_count(unfrozen)} on the source follow {moving}, so a commit for the target also changes the source", fix, **values)
+        return block(f"{counted} on the source follow {moving}, so a commit for the target also changes the source", fix, **values)
     if not on_source:
         return warn("no Application on the source follows Git", cluster="source")
     return ok(f"the source follows {', '.join(sorted({revision for *_, revision in on_source}))}", **values)
 
 
-def _followed(context: Context, side: str) -> Iterator[tuple[str, str, str]]:
+def _followed(context: Context, side: str) -> Iterator[tuple[tuple[str, str], str, str]]:
     """Each Application and ApplicationSet with its repository and revision. Helm charts are left out, because they have no Git revision."""
     for application in objects(context, side, "Application"):
         single = value_at(application, "spec.source")
         sources = [*(value_at(application, "spec.sources") or []), *([single] if single else [])]
         for source in sources:
             if not source.get("chart"):
-                yield f"Application {_named(application)}", str(source.get("repoURL", "")), str(source.get("targetRevision") or "")
+                yield ("Application", _named(application)), str(source.get("repoURL", "")), str(source.get("targetRevision") or "")
     for application_set in objects(context, side, "ApplicationSet"):
         for kind, generator in generators_in(value_at(application_set, "spec.generators") or []):
             if kind == "git":
-                yield f"ApplicationSet {_named(application_set)}", str(generator.get("repoURL", "")), str(generator.get("revision") or "")
-
-
-def _frozen(what: str) -> tuple[str, ...]:
-    head = f"# source: {what}"
-    if what.startswith("ApplicationSet"):
-        return head, "spec:", "  generators: [{git: {revision: k3s-frozen}}]", "  template: {spec: {source: {targetRevision: k3s-frozen}}}"
-    return head, "spec: {source: {targetRevision: k3s-frozen}}"
-
-
-def _count(unfrozen: list[tuple[str, str]]) -> str:
-    apps = len({what for what, _ in unfrozen if what.startswith("Application ")})
-    sets = len({what for what, _ in unfrozen if what.startswith("ApplicationSet ")})
-    counted = ((apps, "Application"), (sets, "ApplicationSet"))
-    return " and ".join(f"{number} {word}{'s' if number != 1 else ''}" for number, word in counted if number)
+                yield ("ApplicationSet", _named(application_set)), str(generator.get("repoURL", "")), str(generator.get("revision") or "")
 
 
 @check(for_tasks=True, scenario="target-follows-everything", reads=("target",), sources="facts/argo-cd#a-second-argo-cd-on-one-repository")
@@ -147,12 +137,7 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
 def _made_by(context: Context, set_: str, on_target: Mapping[str, Mapping[str, Any]]) -> frozenset[str]:
     """The Applications that an ApplicationSet owns on either cluster."""
     both = [*on_target.values(), *objects(context, "source", "Application")]
-    owner = ("ApplicationSet", set_)
-    return frozenset(
-        _named(application)
-        for application in both
-        if any((own["kind"], own["name"]) == owner for own in application["metadata"].get("ownerReferences") or [])
-    )
+    return frozenset(_named(application) for application in both if is_owned(application, "ApplicationSet", set_))
 
 
 # ---- backups and volumes ----
@@ -161,7 +146,7 @@ def _made_by(context: Context, set_: str, on_target: Mapping[str, Mapping[str, A
 @check(for_tasks=True, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
 def retain_is_rendered(context: Context) -> CheckResult:
     """Every ReplicationSource of the source keeps at least three backups. Without `retain`, restic keeps only the last one."""
-    sources = [source for source in context.list("source", "ReplicationSource") if value_at(source, "spec.restic") is not None]
+    sources = [source for source in context.list("source", "ReplicationSource") if uses_restic(source)]
     few = [source for source in sources if not keeps_enough(source, context.now()).passes]
     values = {"value": len(few), "threshold": 0, "cluster": "source"}
     if few:
@@ -186,11 +171,10 @@ def claims_are_never_pruned(context: Context) -> CheckResult:
         }
         for claim in context.list(side, "PersistentVolumeClaim"):
             meta = claim["metadata"]
-            annotations = meta.get("annotations") or {}
-            if (meta["namespace"], meta["name"]) not in rendered and _TRACKED not in annotations:
+            if (meta["namespace"], meta["name"]) not in rendered and value_at(claim, TRACKED_BY) is None:
                 continue
             checked += 1
-            options = {option.strip() for option in str(annotations.get(_OPTIONS, "")).split(",")}
+            options = {option.strip() for option in annotations_of(claim).get(_OPTIONS, "").split(",")}
             if not {"Prune=false", "Delete=false"} <= options:
                 unprotected.append((side, f"{meta['namespace']}/{meta['name']}"))
     values = {"value": len(unprotected), "threshold": 0, "cluster": "both"}
@@ -216,8 +200,7 @@ def images_are_by_digest(context: Context) -> CheckResult:
             namespace, name = workload["metadata"]["namespace"], _named(workload)
             if name not in apps:
                 continue
-            spec = value_at(workload, "spec.template.spec") or {}
-            for container in containers_of(spec):
+            for container in containers_of(pod_spec(kind, workload)):
                 all_ += 1
                 image = str(container.get("image", ""))
                 if not digest(image):
@@ -236,9 +219,7 @@ def _running(context: Context) -> dict[tuple[str, str], str]:
     out: dict[tuple[str, str], str] = {}
     for pod in context.list("source", "Pod"):
         named = {str(container["name"]): str(container.get("image", "")) for container in containers_of(pod["spec"])}
-        for part in ("initContainerStatuses", "containerStatuses"):
-            for status in value_at(pod, f"status.{part}") or []:
-                found = digest(str(status.get("imageID", "")))
-                if found:
-                    out[pod["metadata"]["namespace"], named.get(str(status["name"]), "")] = found
+        for container, image in image_ids(pod).items():
+            if found := digest(image):
+                out[pod["metadata"]["namespace"], named.get(container, "")] = found
     return out

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.assignment.deployers import Deployers
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, labels_of
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, labels_of, unmarked
 from portkey_migrate.apps.gitops.engine import GitOps
 from portkey_migrate.apps.gitops.folder import ROOT
 from portkey_migrate.apps.network.route_addresses import published_addresses
@@ -42,7 +42,7 @@ class Contents:
     def __init__(self, cluster: ClusterObjects, engine: GitOps, ahead: Collection[ObjectKey] = ()) -> None:
         self.cluster, self._engine = cluster, engine
         self._copied = {key for key, manifest in cluster.items() if MADE_BY in annotations_of(manifest)}
-        self._index = ObjectIndex(ClusterObjects(map(_unmarked, cluster.values()), cluster.kinds, cluster.unread))
+        self._index = ObjectIndex(ClusterObjects(map(unmarked, cluster.values()), cluster.kinds, cluster.unread))
         self._deployers = Deployers(self._index)
         self._not_in_git = engine.not_in_git(cluster)
         deployed = {key for key in cluster if self._deployers.source_of(key)} - self._not_in_git
@@ -109,12 +109,6 @@ class Contents:
             return True
         is_setting = rule_of(key.kind).is_copied and key not in self._index.workloads and key.kind not in (*_WITH_ADDRESSES, *ROUTE_KINDS)
         return key in self._copied and (is_setting or key.kind == DEFINITION)
-
-
-def _unmarked(manifest: Object) -> Object:
-    """The index passes over what `migrate` has created, which on Talos includes the apps."""
-    annotations = {name: value for name, value in annotations_of(manifest).items() if name != MADE_BY}
-    return {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
 
 
 def _unchosen(spec: Object) -> dict[str, Any]:

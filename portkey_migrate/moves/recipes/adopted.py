@@ -20,7 +20,7 @@ from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.inventory import Adoption
 from portkey_migrate.core.model.results import LEFTOVER, RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.model.tasks import ADOPTED
-from portkey_migrate.core.recipes import Guarantee, Method
+from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.data.copy.copies import FIRST
@@ -74,10 +74,7 @@ ADOPTION = Method(
     ADOPTED,
     forward,
     back,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={"moves": "The operator has moved the app and its data.", "back": "by hand: `migrate` only removes its fence and relays"},
-    guarantee=Guarantee(),
     rollback_checks=(_IS_STOPPED,),
     rolls_back=False,
 )

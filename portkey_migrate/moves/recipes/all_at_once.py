@@ -80,9 +80,8 @@ BEGIN = Method(
     "begin-downtime",
     _begin,
     nothing_to_undo,
-    0.0,
-    ("done",),  # so that it is asked within the window of the plan
-    {"moves": "says how long the downtime will be, and asks", "back": "nothing to undo", "data": "none"},
+    outage_states=("done",),  # so that it is asked within the window of the plan
+    words={"moves": "says how long the downtime will be, and asks", "back": "nothing to undo", "data": "none"},
     kind="task",
     renews_results=True,
 )
@@ -90,9 +89,7 @@ EXPORT = Method(
     "export-k3s",
     _export,
     nothing_to_undo,  # what was exported stays
-    0.0,
-    (),
-    {"moves": "saves the objects of K3s in the repository for exports", "back": "the export stays", "data": "none"},
+    words={"moves": "saves the objects of K3s in the repository for exports", "back": "the export stays", "data": "none"},
     kind="task",
     needs_k3s=True,
     expiry_checks=("k3s-objects-are-exported",),

@@ -29,9 +29,9 @@ def _undo(task: Task, inventory: None) -> Recipe:
     return {"todo": [Undo(_step(task))]}
 
 
-ASK = Method("ask", _ask, nothing_to_undo, 0.0, (), {}, kind="task", connects=False)
-CHECK = Method("check", _check, nothing_to_undo, 0.0, (), {}, kind="task")
+ASK = Method("ask", _ask, nothing_to_undo, kind="task", connects=False)
+CHECK = Method("check", _check, nothing_to_undo, kind="task")
 RUN = Method(
-    "run", _run, _undo, 0.0, (), {"moves": "runs your own commands", "stays": "what its commands have installed stays"}, kind="task", rolls_back=False
+    "run", _run, _undo, words={"moves": "runs your own commands", "stays": "what its commands have installed stays"}, kind="task", rolls_back=False
 )
 OWN_TASKS = (ASK, CHECK, RUN)

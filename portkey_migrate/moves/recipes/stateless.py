@@ -89,8 +89,6 @@ STATELESS = Method(
     name="stateless",
     forward=forward,
     back=back,
-    rollback_seconds=0.0,
-    outage_states=(),
     guarantee=Guarantee(data="none", writes="none"),
     next=APP_NEXT,
     words={

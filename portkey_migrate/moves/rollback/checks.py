@@ -10,6 +10,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import count
 from portkey_migrate.data.volumes.claims import claims_have_their_volumes, volume_in_use
 from portkey_migrate.traffic.dns import address_task
 
@@ -52,4 +53,4 @@ def rollback_is_possible(context: Context) -> CheckResult:
     if missing:
         fix = Fix(to_copy="kubectl uncordon NODE") if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
         return block("; ".join(missing), fix, **values)
-    return ok(f"{len(schedulable)} node{'' if len(schedulable) == 1 else 's'} can run Pods, {len(wanted)} objects exist", **values)
+    return ok(f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values)

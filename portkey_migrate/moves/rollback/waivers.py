@@ -103,10 +103,7 @@ class RollbackNeeds:
                 raise Refused(
                     f"{self.subject.id} has a Pod on {', '.join(sorted(silent))}, and that node of Talos is not ready",
                     why="It may still write. Start the machine again, or switch it off. If it will not return, also delete its node",
-                    hint=(
-                        Hint(f"migrate rollback {self.subject.id}", "when the node is ready"),
-                        f"migrate rollback {self.subject.id} --talos-is-off",
-                    ),
+                    hint=(Hint(self._command, "when the node is ready"), f"{self._command} {TALOS_IS_OFF}"),
                 )
         if missing := self._deleted_claims(rows):
             raise Refused(

@@ -5,12 +5,12 @@ What cannot be measured is named, and never counted as 0. No failure here preven
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
-from portkey_migrate.core.model import AppInventory, Ref
+from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import CheckResult, ok, skip
 from portkey_migrate.data.databases.checks import COUNTED, as_counted, count_rows
 from portkey_migrate.journal.rows import CheckRecord, Subject
@@ -52,24 +52,19 @@ def written(context: Context, inventory: AppInventory) -> CheckResult:
 
 
 def _volumes(context: Context, inventory: AppInventory) -> Iterator[Part]:
-    """Bytes since the restore point from the outage. No app wrote between that restore point and the switchover."""
+    """What `rbd diff` reports since the restore point from the outage. No app wrote between that restore point and the switchover."""
     if not inventory.images:
         return
-    restore_points = [change.ref for change in context.changes.values() if change.ref.kind == "Snapshot"]
+    snapshots = dict(change.ref.name.partition("@")[::2] for change in context.changes.values() if change.ref.kind == "Snapshot")
+    if any(volume.image not in snapshots for volume in inventory.images):
+        yield Part("volumes (no snapshot)")
+        return
     try:
-        count = _written_to_images(context, inventory, restore_points)
+        count = sum(ceph_of(context).changed_bytes(volume.pool, volume.image, since=snapshots[volume.image]) for volume in inventory.images)
     except (MigrateError, KeyError) as error:
         yield Part(f"volumes ({error})")
         return
-    yield Part("volumes (no snapshot)") if count is None else Part(f"at most about {size(count)}", {"bytes": count})
-
-
-def _written_to_images(context: Context, inventory: AppInventory, restore_points: Sequence[Ref]) -> int | None:
-    """What `rbd diff` reports for the app's images since their snapshots. None: an image has none."""
-    snapshots = {image: snapshot for image, _, snapshot in (ref.name.partition("@") for ref in restore_points)}
-    if any(volume.image not in snapshots for volume in inventory.images):
-        return None
-    return sum(ceph_of(context).changed_bytes(volume.pool, volume.image, since=snapshots[volume.image]) for volume in inventory.images)
+    yield Part(f"at most about {size(count)}", {"bytes": count})
 
 
 def _databases(context: Context, inventory: AppInventory) -> Iterator[Part]:

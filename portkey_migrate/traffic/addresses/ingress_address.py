@@ -221,8 +221,6 @@ INGRESS_ADDRESS_TASK = Method(
     MOVE_INGRESS_ADDRESS,
     move_address,
     return_address,
-    rollback_seconds=0.0,
-    outage_states=(),
     words={"moves": "the address that users reach moves to Talos", "back": "the address returns to K3s", "data": "none"},
     kind="task",
 )

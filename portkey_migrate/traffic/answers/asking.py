@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from urllib.parse import urljoin, urlsplit
 
 from portkey_migrate.apps.network.route_addresses import current_address, published_addresses
+from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import AppInventory, Host, OpenPort, Ref, Side, value_at
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, Answer, Certificate
@@ -100,7 +101,7 @@ def address_of(context: Context, inventory: AppInventory, place: Place, side: Si
     # With `externalTrafficPolicy: Local`, only a node with a Pod of the Service answers.
     with_pod = {value_at(pod, "spec.nodeName") for pod in ready_pods_behind(context, service)}
     nodes = sorted(context.list(side, "Node"), key=lambda node: node["metadata"]["name"] not in with_pod)
-    return next((str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or () if entry["type"] == "InternalIP"), "")
+    return next((address for node in nodes for address in addresses_of(node)), "")
 
 
 def service_at(context: Context, service: Ref) -> Mapping[str, Any]:
@@ -127,7 +128,6 @@ def container_port(service: Mapping[str, Any], pod: Pod, number: int) -> int:
 TIMEOUT = 5.0  # seconds for one request
 #: Seconds for which a TCP port is watched outside of a downtime.
 LISTEN = 2.0
-_HTTP, _HTTPS = 80, 443
 #: The whole text of the 404 of Traefik, of the default backend of ingress-nginx, and of Envoy.
 _DEFAULT_PAGES = (b"404 page not found", b"default backend - 404", b"")
 _NGINX_PAGE = b"<center><h1>404 Not Found</h1></center>\r\n<hr><center>nginx</center>"
@@ -159,7 +159,7 @@ def ask(context: Context, place: Place, address: str, listen: float, timeout: fl
         seconds = 0.0 if place.host is not None and place.host.protocol == HTTP else listen
         port = context.try_port(address, place.port, name if uses_tls else "", timeout, seconds)
         return Answer(connection=port.connection, error=port.error, **_of_certificate(context, port.certificate_details, name))
-    usual = _HTTPS if uses_tls else _HTTP
+    usual = _USUAL_PORTS["https" if uses_tls else "http"]
     with_port = address if place.port == usual else f"[{address}]:{place.port}" if ":" in address else f"{address}:{place.port}"
     reply = context.fetch(with_port, name, place.path, timeout, usual)
     context.observations[f"certificate of {place.key} at {address}"] = reply.certificate
@@ -205,7 +205,7 @@ def _redirect(reply: HttpReply, url: str) -> str:
         target = urlsplit(urljoin(url, location))
     except ValueError:
         return "an invalid URL"
-    server = target.netloc.rpartition("@")[2].lower().removesuffix(f":{_HTTPS if target.scheme == 'https' else _HTTP}")
+    server = target.netloc.rpartition("@")[2].lower().removesuffix(f":{_USUAL_PORTS.get(target.scheme, _USUAL_PORTS['http'])}")
     return f"{target.scheme}://{server}{target.path.partition(';')[0] or '/'}"
 
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.workloads.running_app import pods_are_ready
 from portkey_migrate.core.checks import check
@@ -207,12 +208,8 @@ def source_answers(context: Context) -> CheckResult:
 
 def _has_ready_endpoint(context: Context, service: Ref) -> bool:
     """An endpoint that `migrate` has added, which is on the other cluster, does not count."""
-    slices = [
-        endpoint_slice
-        for endpoint_slice in context.list("source", "EndpointSlice", service.namespace)
-        if (endpoint_slice["metadata"].get("labels") or {}).get("kubernetes.io/service-name") == service.name
-        and not value_at(endpoint_slice, MADE_BY_FIELD)
-    ]
+    beside = (found for found in context.list("source", "EndpointSlice", service.namespace) if not value_at(found, MADE_BY_FIELD))
+    slices = [found for found in beside if labels_of(found).get("kubernetes.io/service-name") == service.name]
     return any((end.get("conditions") or {}).get("ready", True) for endpoint_slice in slices for end in endpoint_slice.get("endpoints") or ())
 
 
@@ -284,10 +281,11 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
 
 def _distrusted_proxy(comparison: Comparison, name: str, difference: Difference) -> str:
     """The likely cause of a refusal that has lasted longer than an ingress controller needs to follow a change."""
-    before, now, context = difference.before.partition(" ")[0], difference.now, comparison.context
-    if now not in ("400", "403") or not before.isdigit() or "source" not in context.sides or comparison.waited(f"{name} {now}") < _USUAL_WAIT:
+    (before, now), context = difference.statuses, comparison.context
+    is_refusal = before and now in (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN)
+    if not is_refusal or "source" not in context.sides or comparison.waited(f"{name} {now}") < _USUAL_WAIT:
         return ""
-    return explain_refusal(int(before), int(now), networks_of_nodes(context, "source"), networks_of_nodes(context, "target"))
+    return explain_refusal(before, now, networks_of_nodes(context, "source"), networks_of_nodes(context, "target"))
 
 
 def _reported(found: Sequence[Difference], values: dict[str, Any]) -> CheckResult:

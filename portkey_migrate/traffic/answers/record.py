@@ -53,6 +53,7 @@ class Difference(NamedTuple):
     before: str
     now: str
     remedy: str | Fix
+    statuses: tuple[int, int] = (0, 0)  # of HTTP, before and now; 0: there is none
 
     @property
     def text(self) -> str:
@@ -78,7 +79,7 @@ def differences(place: Place, side: str, before: Answer | None, now: Answer, *, 
         return
     found = _of_http(place, side, before, now, has_https=has_https) if place.path else _of_port(place, side, before, now)
     if found is not None:
-        yield Difference(found[0], what, describe(before), describe(now), found[1])
+        yield Difference(found[0], what, describe(before), describe(now), found[1], (before.status, now.status))
     if (found is None or found[0] < Severity.DOWN) and before.certificate_fits and now.certificate_until:
         yield from _of_certificate(place, side, what, before, now)
 
@@ -93,7 +94,8 @@ def difference_of_service(place: Place, side: str, before: Answer | None, now: P
         remedy = "a NetworkPolicy seems to keep out the API server. Log in yourself to see whether the app works"
         return Difference(Severity.NOTICE, what, str(status or "2xx"), now.text, remedy)
     works = bool(status) and 0 < now.status < HTTPStatus.INTERNAL_SERVER_ERROR
-    return Difference(Severity.CHANGED if works else Severity.DOWN, what, str(status or "2xx"), now.text, _look_at_pods(place, side))
+    severity = Severity.CHANGED if works else Severity.DOWN
+    return Difference(severity, what, str(status or "2xx"), now.text, _look_at_pods(place, side), (status, now.status))
 
 
 def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https: bool) -> tuple[Severity, str | Fix] | None:

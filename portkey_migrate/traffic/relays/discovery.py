@@ -15,7 +15,7 @@ from portkey_migrate.apps.network.network_policies import is_other_policy, pod_k
 from portkey_migrate.apps.workloads.members import Workload, selected_groups
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.cluster.selectors import selects_labels
-from portkey_migrate.core.cluster.workloads import containers_of, pod_labels, pod_template_labels, workload_kind
+from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, pod_labels, pod_template_labels, workload_kind
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import OF_ONE_POD, Relay, RelayPort
@@ -34,7 +34,7 @@ def read_relays(workloads: Sequence[Workload], assignment: Assignment) -> tuple[
 def twin_of(relay: Relay, app: str, assignment: Assignment) -> ObjectKey | None:
     """A workload of another app that has the same selector. Each `pm-to` would select the other's relay, so a connection could circle."""
     for key in assignment.index.workloads_in.get(relay.namespace, ()):
-        if key.kind in ("Deployment", "StatefulSet", "DaemonSet") and {*assignment.places[key].apps} - {app}:
+        if key.kind in OWNERS and {*assignment.places[key].apps} - {app}:
             selector, labels = pod_labels(key.kind, assignment.objects[key]), pod_template_labels(key.kind, assignment.objects[key])
             if selector and selector.items() <= relay.labels.items() and relay.selector.items() <= labels.items():
                 return key
@@ -123,7 +123,7 @@ def _nodes_for_clients(workload: Workload, pod: str, services: Sequence[Mapping[
     """With `externalTrafficPolicy: Local`, clients use the nodes that run the workload, and only a node with a relay answers them later."""
     if not any(value_at(service, "spec.externalTrafficPolicy") == "Local" for service in services):
         return ()
-    children = assignment.index.children.get(ObjectKey(workload.kind, workload.namespace, workload.name), ())
+    children = assignment.index.children.get(workload.key, ())
     nodes = (value_at(assignment.objects[child], "spec.nodeName") for child in children if child.kind == "Pod" and pod in ("", child.name))
     return tuple(sorted(set(filter(None, nodes))))
 
@@ -190,7 +190,7 @@ def _matches(term: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
 def _pods(workload: Workload, assignment: Assignment) -> Mapping[str, Any]:
     """The spec of its Pods. An operator has written it into what it has created."""
     creates = workload_kind(workload.kind).creates
-    children = assignment.index.children.get(ObjectKey(workload.kind, workload.namespace, workload.name), ())
+    children = assignment.index.children.get(workload.key, ())
     created = (value_at(assignment.objects[child], "spec.template.spec") for child in children if child.kind == creates)
     return next(filter(None, created), workload.pods)
 

@@ -39,9 +39,10 @@ class MakeOnce(Step):
 class _OfEntrance(MakeOnce):
     name_format = "{kind}:{side}"
     object_kind: ClassVar[str]
+    object_name: ClassVar[str] = ENTRANCE
 
     def ref(self, context: Context) -> Ref:
-        return Ref(self.side, self.object_kind, ENTRANCE, ENTRANCE)
+        return Ref(self.side, self.object_kind, ENTRANCE, self.object_name)
 
 
 class MakeEntranceNamespace(_OfEntrance):
@@ -61,9 +62,8 @@ class MakeAuthority(_OfEntrance):
     """Creates the key that signs the certificates of all entrances and relays. No Pod mounts it, and it ends with K3s."""
 
     kind = "entrance-authority"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Secret", ENTRANCE, AUTHORITY)
+    object_kind = "Secret"
+    object_name = AUTHORITY
 
     def sent_only(self, context: Context) -> Fields:
         return {"new-authority": True}
@@ -103,11 +103,9 @@ class MakeDetour(MakeEntranceService):
     """Opens a second node port, at which each node leads to the entrance. Relays use it if that runs only on nodes that they do not know."""
 
     kind = "entrance-detour"
+    object_name = f"{ENTRANCE}-detour"
     on_rollback = OnRollback.NOTHING  # it ends with the namespace, which a move of an earlier release may delete
     traffic_policy: ClassVar[str] = "Cluster"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "Service", ENTRANCE, f"{ENTRANCE}-detour")
 
 
 class MakeEntrance(_OfEntrance):
@@ -125,7 +123,7 @@ def node_ports_of(context: Context, side: Side) -> list[int]:
     ports = {service["metadata"]["name"]: service["spec"].get("ports") for service in context.list(side, "Service", ENTRANCE)}
     if ENTRANCE not in ports:
         raise Blocked(f"Service {ENTRANCE}/{ENTRANCE} was deleted on the {side}")
-    return [int(port["nodePort"]) for name in (ENTRANCE, MakeDetour(side).ref(context).name) for port in ports.get(name) or ()]
+    return [int(port["nodePort"]) for name in (ENTRANCE, MakeDetour.object_name) for port in ports.get(name) or ()]
 
 
 def prepare_entrances() -> list[Step]:

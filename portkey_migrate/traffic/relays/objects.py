@@ -12,6 +12,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -63,8 +64,8 @@ def entrance_service(node_port: int, policy: str = "Local") -> Fields:
 
 def entrance_deployment(image: str, key: str) -> Fields:
     labels, ports = {ENTRANCE_LABEL: "true"}, [{"name": "tls", "containerPort": haproxy.ENTRANCE_PORT, "protocol": "TCP"}]
-    container = _container("entrance", image, haproxy.ENTRANCE_COMMAND, ports, haproxy.STATUS_PORT)
-    container["resources"] = {**RESOURCES, "limits": {"memory": "1Gi"}}  # for all connections that may wait (facts/haproxy#retries)
+    resources = {**RESOURCES, "limits": {"memory": "1Gi"}}  # for all connections that may wait (facts/haproxy#retries)
+    container = _container("entrance", image, haproxy.ENTRANCE_COMMAND, ports, haproxy.STATUS_PORT, resources)
     template = {"metadata": {"labels": labels, "annotations": {MADE_BY: key}}, "spec": _pod(container, ENTRANCE, labels)}
     return {"spec": {"replicas": ENTRANCE_REPLICAS, "selector": {"matchLabels": labels}, "template": template}}
 
@@ -93,10 +94,9 @@ def relay_replica_set(
     """
     own = {RELAY_LABEL: relay.name}
     ports = [{**({"name": port.name} if port.name else {}), "containerPort": port.number, "protocol": "TCP"} for port in relay.ports]
-    container = _container("relay", image, haproxy.RELAY_COMMAND, ports, haproxy.status_port(relay.port_numbers))
+    container = _container("relay", image, haproxy.RELAY_COMMAND, ports, haproxy.status_port(relay.port_numbers), resources)
     container["readinessProbe"]["initialDelaySeconds"] = 2  # HAProxy counts an entrance as working until its first check has failed
     container["readinessProbe"]["failureThreshold"] = 10  # it stays in its Services while a drain replaces the entrances
-    container["resources"] = resources
     pod = _pod(container, relay_name(relay.name), own)
     if relay.port_numbers[0] < _FIRST_UNPRIVILEGED_PORT:
         pod["securityContext"]["sysctls"] = [{"name": "net.ipv4.ip_unprivileged_port_start", "value": "0"}]
@@ -117,14 +117,14 @@ def _secret(configuration: str, subject: Mapping[str, str]) -> Fields:
     return {"certificate": certificate, "plain-data": data, DIGEST_FIELD: digest_of(configuration)}
 
 
-def _container(name: str, image: str, command: Sequence[str], ports: Sequence[Mapping[str, Any]], status_port: int) -> dict[str, Any]:
+def _container(name: str, image: str, command: Sequence[str], ports: Sequence[Fields], status_port: int, resources: Resources) -> dict[str, Any]:
     return {
         "name": name,
         "image": image,
         "command": list(command),
         "ports": list(ports),
         "readinessProbe": {"httpGet": {"path": haproxy.READY, "port": status_port}, "periodSeconds": 2, "timeoutSeconds": 5},
-        "resources": RESOURCES,
+        "resources": resources,
         "securityContext": {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}},
         "volumeMounts": [{"name": "relay", "mountPath": haproxy.FOLDER, "readOnly": True}],
     }
@@ -163,7 +163,7 @@ def own_pods(context: Context, workload: Ref) -> list[Mapping[str, Any]]:
 def entrance_addresses(context: Context, side: str) -> list[str]:
     """Where the entrance of a side can be until the migration ends. A machine keeps its address when it changes sides."""
     nodes = [node for cluster in (side, OTHER_SIDE[side]) for node in context.list(cluster, "Node")]
-    found = [str(entry["address"]) for node in nodes for entry in value_at(node, "status.addresses") or [] if entry["type"] == "InternalIP"]
+    found = [address for node in nodes for address in addresses_of(node)]
     for node in context.plan.nodes.values():
         machine = context.migration.recorded(f"node/{node.name}")  # it is in neither cluster while it is converted
         found.append(str(machine.address if isinstance(machine, NodeInventory) else (node.new or {}).get("ip") or "").partition("/")[0])

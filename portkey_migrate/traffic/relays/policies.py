@@ -12,8 +12,7 @@ from typing import ClassVar
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.network.network_policies import Manifest, applies_to, is_other_policy, policies_of, restricts_callers
 from portkey_migrate.apps.network.plugins import UNSEEN_BY_CILIUM, may_have_cilium
-from portkey_migrate.apps.storage import helper_pods
-from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, OWNERS
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT, EXPORT_LABEL, OWNERS
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import COPY_LABEL, ENTRANCE, ENTRANCE_LABEL, NOT_A_RELAY, RELAY_LABEL, RELAY_STATE_LABEL
 from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, Side, value_at
@@ -47,7 +46,7 @@ class Policy(OfRelay, MakeOnce):
 
     def _guards(self, context: Context) -> list[Manifest]:
         """The policies by which this cluster admits only some callers to the workload."""
-        return [policy for policy in policies_for(context, self.side, self.relay) if restricts_callers([policy], self.relay.labels)]
+        return [policy for policy in policies_for(context, self.side, self.relay) if restricts_callers(policy)]
 
     def _of_plugins(self, context: Context) -> list[Manifest]:
         inventories = [context.inventory] if context.inventory is not None else begun_apps(context)
@@ -134,18 +133,19 @@ class MakeCopyPolicy(MakeOnce):
     """Lets the Pods of a copy reach each other, in a namespace whose policies select all its Pods. They prove a key to each other."""
 
     kind = "copy-policy"
+    object_name: ClassVar[str] = COPY_POLICY
     name_format = "{kind}:{side}/{namespace}"
     namespace: str
 
     def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "NetworkPolicy", self.namespace, COPY_POLICY)
+        return Ref(self.side, "NetworkPolicy", self.namespace, self.object_name)
 
     def sent_only(self, context: Context) -> Fields:
         return {
             "metadata.labels": {RELAY_LABEL: COPY_POLICY},  # it ends with the relays
             "spec.podSelector": {"matchExpressions": [{"key": COPY_LABEL, "operator": "Exists"}]},
             "spec.policyTypes": ["Ingress", "Egress"],
-            "spec.ingress": [{"ports": [{"protocol": "TCP", "port": helper_pods.COPY_PORT}]}],
+            "spec.ingress": [{"ports": [{"protocol": "TCP", "port": COPY_PORT}]}],
             "spec.egress": [{"ports": [{"protocol": "TCP"}]}],  # Kubernetes chooses the node port of each receiver
         }
 
@@ -154,9 +154,7 @@ class MakeExportPolicy(MakeCopyPolicy):
     """Lets the Pods of restic reach the repository for exports, and DNS."""
 
     kind = "export-policy"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref(self.side, "NetworkPolicy", self.namespace, EXPORT_POLICY)
+    object_name = EXPORT_POLICY
 
     def sent_only(self, context: Context) -> Fields:
         return {

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Ref
+from portkey_migrate.core.model import CLUSTERS, Ref
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
@@ -67,10 +69,10 @@ def relays_fit(context: Context) -> CheckResult:
     needs = {"source": own, "target": missing + (0 if has_own else own) + sum(member.replicas for member in inventory.members)}
     for side, pods in needs.items():
         needed = pods + (0 if context.exists(Ref(side, "Namespace", "", ENTRANCE)) else ENTRANCE_REPLICAS)
-        free = context.remembered(f"free Pods of the {side}", lambda side=side: _free_pods(context, side))  # type: ignore[misc]  # a default
+        free = context.remembered(f"free Pods of the {side}", partial(_free_pods, context, side))
         if free is not None and free < needed:
             fix = f"add a node, or raise `maxPods` of the kubelets{f', or {_NOT_CALLED}' if side == 'target' and missing else ''}"
-            what = f"the nodes of {'Talos' if side == 'target' else 'K3s'} have room for {max(free, 0)} more Pods, and the move needs {needed}"
+            what = f"the nodes of {CLUSTERS[side]} have room for {max(free, 0)} more Pods, and the move needs {needed}"
             return block(what, fix, value=free, threshold=needed, cluster=side)
     return ok(f"both clusters have room for the app's relays{f', and Talos for {missing} of planned apps' if missing else ''}", cluster="both")
 
@@ -111,5 +113,4 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
 
 
 def _ready_relays(context: Context) -> set[tuple[str, str | None]]:
-    pods = (pod["metadata"] for pod in context.list("target", "Pod") if is_ready(pod))
-    return {(pod["namespace"], (pod.get("labels") or {}).get(RELAY_LABEL)) for pod in pods}
+    return {(pod["metadata"]["namespace"], labels_of(pod).get(RELAY_LABEL)) for pod in context.list("target", "Pod") if is_ready(pod)}

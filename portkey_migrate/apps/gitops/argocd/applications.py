@@ -10,13 +10,13 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Fields, Ref, escape_key, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model import Fields, Ref, value_at
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.systems.kube.secret import masked_text
 
-REFRESH: Fields = {f"metadata.annotations.{escape_key('argocd.argoproj.io/refresh')}": "normal"}
+REFRESH: Fields = {annotation_path("argocd.argoproj.io/refresh"): "normal"}
 IN_CLUSTER = "https://kubernetes.default.svc"
 #: With both, an Application leaves the pause of those that it deploys alone (facts/argo-cd#applications-of-an-application).
 IGNORED_PAUSE = {"group": "argoproj.io", "kind": "Application", "jsonPointers": ["/spec/syncPolicy/automated"]}

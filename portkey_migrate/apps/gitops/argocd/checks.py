@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.gitops.argocd.applications import RESPECT_IGNORED, generator_of, in_git, is_automated, rendering_of
@@ -40,11 +40,20 @@ def _applications(context: Context, side: str) -> dict[str, Mapping[str, Any] | 
     return {name: _by_name(context, side, "Application").get(name) for name in inventory_of(context).applications}
 
 
+def tolerates_pause(application_set: Mapping[str, Any], name: str = "") -> bool:
+    """Whether an ApplicationSet leaves the sync policy of one Application alone, or without a name that of all."""
+    rules = value_at(application_set, "spec.ignoreApplicationDifferences") or ()
+    return _ignore_pause(rules, name) or value_at(application_set, "spec.syncPolicy.applicationsSync") == "create-only"
+
+
+def _ignore_pause(rules: Iterable[Mapping[str, Any]], name: str) -> bool:
+    return any(TOLERATED.intersection(rule.get("jsonPointers") or ()) for rule in rules if rule.get("name") in (None, "", name))
+
+
 def reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
     """Whether an Application deploys the one of this name, and would give it the sync policy in Git again."""
     rules = (rule for rule in value_at(parent, "spec.ignoreDifferences") or () if rule.get("kind") in ("Application", "*"))
-    is_ignored = any(TOLERATED.intersection(rule.get("jsonPointers") or ()) for rule in rules if rule.get("name") in (None, "", name))
-    tolerates = is_ignored and RESPECT_IGNORED in (value_at(parent, "spec.syncPolicy.syncOptions") or ())
+    tolerates = _ignore_pause(rules, name) and RESPECT_IGNORED in (value_at(parent, "spec.syncPolicy.syncOptions") or ())
     is_parent = parent["metadata"]["name"] != name and any(entry["name"] == name for entry in in_git(parent, "Application"))
     return is_parent and is_automated(parent) and not tolerates
 
@@ -68,11 +77,7 @@ def gitops_pause_is_tolerated(context: Context) -> CheckResult:
         owner = _by_name(context, side, "ApplicationSet").get(name) if name else None
         if owner is None:
             tolerated.append(f"{side}: no ApplicationSet")
-            continue
-        ignored = value_at(owner, "spec.ignoreApplicationDifferences") or []
-        of_app = [rule for rule in ignored if rule.get("name") in (None, "", application_name)]
-        pointers = {pointer for rule in of_app for pointer in rule.get("jsonPointers") or []}
-        if pointers & TOLERATED or value_at(owner, "spec.syncPolicy.applicationsSync") == "create-only":
+        elif tolerates_pause(owner, application_name):
             tolerated.append(f"{side}: ApplicationSet {name} does not revert a pause")
         else:
             reverting.append(f"ApplicationSet {name} on the {side} reverts a sync pause within 40 ms")
@@ -194,7 +199,7 @@ def _differences(context: Context, name: str, application: Mapping[str, Any]) ->
     foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
     values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
     if foreign:
-        remedy = Fix(to_copy=f"argocd app diff {shell_word(name)}, then commit the wanted values")
+        remedy = Fix("look at the differences, then commit the wanted values", f"argocd app diff {shell_word(name)}")
         return block(f"Argo CD would change {', '.join(foreign)}", remedy, **values)
     if waiting:
         fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git and turn on automatic sync")

@@ -96,4 +96,4 @@ def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
 
 
 _WORDS = {"moves": "copies Argo CD's repositories, projects and Applications, without automatic sync", "back": "the copies stay", "data": "none"}
-COPY_APPLICATIONS_TASK = Method(COPY_APPLICATIONS, _forward, nothing_to_undo, 0.0, (), _WORDS, kind="task")
+COPY_APPLICATIONS_TASK = Method(COPY_APPLICATIONS, _forward, nothing_to_undo, words=_WORDS, kind="task")

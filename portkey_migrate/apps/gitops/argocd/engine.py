@@ -16,17 +16,18 @@ from portkey_migrate.apps.gitops.argocd import copies, root
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, is_automated, progress_of, words_of
 from portkey_migrate.apps.gitops.argocd.folder import KINDS, build, has_inline_settings
 from portkey_migrate.apps.gitops.engine import GitOps
+from portkey_migrate.apps.network.route_addresses import object_if_served
 from portkey_migrate.apps.objects.choice import copy_objects, kind_in, objects_to_copy, refuse_unlisted_kinds
 from portkey_migrate.apps.objects.object_rules import is_unknown, rule_of
 from portkey_migrate.apps.platform.product import chosen_name, listing
 from portkey_migrate.apps.platform.shared_deployers import objects_of, others_among, resource_name, waiting_for
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MARK_FIELD
-from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.migration import PlannedCall
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import SharedDeployer
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
@@ -37,7 +38,7 @@ from portkey_migrate.core.text import listed
 # ---- steps ----
 
 #: Argo CD sets it on every object that it creates, unless it tracks by label only (argo-cd.readthedocs.io, "Resource Tracking").
-TRACKED_BY = f"metadata.annotations.{escape_key('argocd.argoproj.io/tracking-id')}"
+TRACKED_BY = annotation_path("argocd.argoproj.io/tracking-id")
 #: Not created with the other resources: a ReplicationSource starts a backup at once (facts/volsync#first-sync), a ReplicationDestination a restore.
 NOT_STAGED = frozenset({"ReplicationSource", "ReplicationDestination"})
 
@@ -143,7 +144,7 @@ class StagedSync(Step):
         """Cancels the operation, then deletes each object that did not exist before, in reverse order, except for `CONTAINERS`."""
         withdrawn = Change(change.ref, before={"queued": context.key}, after={"queued": None}, sent_only={MARK_FIELD: context.key})
         absent = [resource for resource in reversed(self._deletable(context)) if context.get(_ref(resource)).object is None]
-        return (withdrawn, *(Change(_ref(resource), before={}, after=None, sent_only=self._tracked(resource, context)) for resource in absent))
+        return (withdrawn, *(Change(_ref(resource), before={}, after=None, sent_only=self._tracked(resource)) for resource in absent))
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.ref.kind != "Operation":
@@ -162,7 +163,7 @@ class StagedSync(Step):
             return block(f"Argo CD reports a successful sync, but these objects are missing: {', '.join(missing)}")
         return ok(f"synced at {observed.get('revision', '')}", revision=observed.get("revision"))
 
-    def _tracked(self, resource: dict[str, Any], context: Context) -> Fields:
+    def _tracked(self, resource: dict[str, Any]) -> Fields:
         """The annotation of an object that Argo CD has created for this Application."""
         namespace = resource.get("namespace", "")
         return {TRACKED_BY: f"{self.application}:{resource.get('group', '')}/{resource['kind']}:{namespace}/{resource['name']}"}
@@ -287,10 +288,7 @@ def _if_all_at_once(check: str, inventory: AppInventory) -> list[Item]:
 
 def _application(name: str, context: Context) -> Mapping[str, Any]:
     """An Application of the source. A missing one is no error here: the entry checks refuse it."""
-    try:
-        return context.get(context.application("source", name)).object or {}
-    except NotServed:
-        return {}
+    return object_if_served(context, context.application("source", name)) or {}
 
 
 def _deployed(application: Mapping[str, Any]) -> Iterator[str]:

@@ -20,12 +20,12 @@ from portkey_migrate.apps.images import updates_side_by_side
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable
 from portkey_migrate.apps.platform.shared_deployers import objects_of, waiting_for
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import AppInventory, Fields, Ref, contains, value_at
+from portkey_migrate.core.model import Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
@@ -78,10 +78,10 @@ def flux_can_take_over(context: Context) -> CheckResult:
     tried = [key for key in others if key.kind not in _NOT_TRIED and str(key) not in inventory.objects and key in kustomizations.assignment.objects]
     for key in tried:
         if refusal := _refusal(context, key, kustomizations.assignment.objects[key]):
-            fix = f"install what it needs on Talos, correct it in Git, or add to the app's `leave-behind`: {key}"
+            fix = Fix("install what it needs on Talos, correct it in Git, or add to the app's `leave-behind`", str(key))
             return block(f"Flux would apply {key.kind} {key.name}, and Talos refuses it: {refusal}", fix, cluster="target")
     if jobs := [key for key in others if key.kind == "Job"]:
-        fix = f"if it must not run a second time, add to the app's `leave-behind`: {', '.join(map(str, jobs))}"
+        fix = Fix("if it must not run a second time, add to the app's `leave-behind`", ", ".join(map(str, jobs)))
         return warn(f"when Flux takes over, it runs Job {listed([job.name for job in jobs])} again, on the moved data", fix, cluster="target")
     return ok(f"{needs.message}, and a dry run there has refused nothing", cluster="target")
 
@@ -146,9 +146,8 @@ def flux_can_resume(context: Context) -> CheckResult:
         return block(f"Flux would change {', '.join(changed)}", fix, **values)
     notes = list(_consequences(context, copied))
     if changed_on_both:
-        notes.append(
-            (f"both clusters have changed {listed(changed_on_both)}, and Flux applies what is in Git", FileEdit("commit any change by hand first"))
-        )
+        what = f"both clusters have changed {listed(changed_on_both)}, and Flux applies what is in Git"
+        notes.append((what, FileEdit("commit any change by hand first")))
     if notes:
         return warn("; ".join(what for what, _ in notes), [fix for _, fix in notes], **values)
     return ok("no object differs from the one that was copied", **values)
@@ -185,10 +184,8 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
             fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git, then", resume)
             yield f"{kind} {short} stays suspended on Talos, because it also deploys {listed(waiting)}", fix
         elif restarted := _pinned_workloads_of_others(context, name):
-            yield (
-                f"Flux restarts {listed(restarted)} once, to give their images the tags in Git",
-                FileEdit("commit this app at a time at which they may restart"),
-            )
+            fix = FileEdit("commit this app at a time at which they may restart")
+            yield f"Flux restarts {listed(restarted)} once, to give their images the tags in Git", fix
     for member in inventory.members if copied and (inventory.volumes or inventory.shares) else ():
         if member.kind == "Deployment" and member.tagged_images and updates_side_by_side(context.get(member.ref("target")).object):
             what = f"Deployment {member.name} has a rolling update, so two Pods use its volume for a moment when Flux restarts it"
@@ -202,11 +199,8 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
 
 def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:
     """The workloads with which other apps of a Kustomization or HelmRelease still run the digests that their moves have added."""
-    subjects = (f"app/{name}" for name in context.plan.apps)
-    inventories = (
-        context.migration.recorded(subject) for subject in subjects if subject != context.subject and context.migration.reached(subject, "committed")
-    )
-    members = (member for app in inventories if isinstance(app, AppInventory) and deployer in app.deployed_by for member in app.members)
+    others = (app for app in begun_apps(context, "committed") if app != context.inventory and deployer in app.deployed_by)
+    members = (member for app in others for member in app.members)
     return [
         f"{member.kind} {member.name}"
         for member in members

@@ -20,8 +20,8 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import CommitOfTalosFolder, Fix
 from portkey_migrate.core.items import Item
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import listed, shell_line
@@ -30,7 +30,7 @@ FOLDER_KINDS = (KUSTOMIZATION, RELEASE, "GitRepository")
 _PATCHES = "spec.patches"
 #: With it, the root applies no object of Flux. The root in Git has no patches, so Flux leaves this one in place.
 _ONLY_THE_MARKER = [{"target": {"group": r".*\.toolkit\.fluxcd\.io"}, "patch": DELETION}]
-_REQUESTED = f"metadata.annotations.{escape_key('reconcile.fluxcd.io/requestedAt')}"
+_REQUESTED = annotation_path("reconcile.fluxcd.io/requestedAt")
 _TYPICAL = (
     KUSTOMIZATION,
     "GitRepository",

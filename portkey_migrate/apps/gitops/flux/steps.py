@@ -21,13 +21,13 @@ from portkey_migrate.apps.objects.object_rules import SUSPENDED
 from portkey_migrate.apps.platform.shared_deployers import waiting_for
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
-from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 
-_BROUGHT = f"metadata.annotations.{escape_key('portkey-migrate.io/brought')}"
+_BROUGHT = annotation_path("portkey-migrate.io/brought")
 
 
 class BringAlong(StepOnTalos):
@@ -74,7 +74,7 @@ class KeepClaim(Step):
         return Ref("source", "PersistentVolumeClaim", self.namespace, self.claim)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return {f"metadata.annotations.{escape_key('kustomize.toolkit.fluxcd.io/prune')}": "disabled"}
+        return {annotation_path("kustomize.toolkit.fluxcd.io/prune"): "disabled"}
 
 
 class _FluxStep(Step):

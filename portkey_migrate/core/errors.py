@@ -30,7 +30,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Fix, Fixes, Hint
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -79,6 +79,7 @@ class MigrateError(Exception):
     what: str
     _: KW_ONLY
     why: str = ""
+    fix: Fix | None = None  # in place of `why`: advice with a part to copy
     safe: str = SAFE_UNCHANGED
     hint: str | Hint | Sequence[str | Hint] = ""  # of several, the operator chooses one
     check: str = ""  # the id of the check that has failed
@@ -92,6 +93,14 @@ class MigrateError(Exception):
     down: Mapping[str, str] = field(default_factory=dict)  # a sentence for each app that is down; set when the error is shown
     names_as_down: str = ""  # the subject of which its own sentences say that
     others: Mapping[str, MigrateError] = field(default_factory=dict)  # by subject: what else has failed in the same command
+
+    def __post_init__(self) -> None:
+        self.why = self.why or str(self.fix or "")
+
+    @property
+    def advice(self) -> Fixes:
+        """For a check that reports this error as its result."""
+        return self.fix or (self.result.fixes if self.result is not None else self.why)
 
     @property
     def hints(self) -> list[Hint]:

@@ -30,6 +30,9 @@ class Fix:
     def __str__(self) -> str:
         return ": ".join(filter(None, (self.text, self.to_copy)))
 
+    def __bool__(self) -> bool:
+        return bool(self.text or self.to_copy)
+
 
 class FileEdit(Fix):
     """A fix in the plan or in Git, which `migrate preflight` counts as a commit."""

@@ -167,7 +167,7 @@ def waiting_apps_can_move(context: Context) -> CheckResult:
         try:
             inventory = context.migration.expected(f"app/{app}")
         except Blocked as error:
-            return block(f"{app} would stay down after this drain, because it cannot move: {error.what}", error.why, cluster="source")
+            return block(f"{app} would stay down after this drain, because it cannot move: {error.what}", error.advice, cluster="source")
         assert isinstance(inventory, AppInventory)  # noqa: S101 (the subject is an app)
         databases = {database.member for database in inventory.databases}
         for member in (member for member in inventory.members if member.label in databases or member.kind == POSTGRES_CLUSTER):
@@ -229,7 +229,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         try:
             windows = {} if context.key else _closed_windows(restarted, context.node, context)
         except Blocked as error:
-            return unknown(f"{why}. Their apps are not known: {error.what}", error.why, **values)
+            return unknown(f"{why}. Their apps are not known: {error.what}", error.advice, **values)
         if windows:
             setting = f"nodes: {{{context.node.name}: {{restart-any-time: [{', '.join(windows)}]}}}}"
             fix = Fix(to_copy=f"{setting} # in phases/migration.yaml, or wait for the window")

@@ -39,7 +39,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     try:
         require_all_kinds(context)
     except Blocked as error:
-        refuse(app, f"its objects are not known: {error.what}", error.why)
+        refuse(app, f"its objects are not known: {error.what}", error.advice)
     assignment = read_assignment(context, app)
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
     hosts = read_hosts(app, assignment, workloads, context)
@@ -75,7 +75,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         inventory = with_arrival(replace(inventory, gitops_needs=target.gitops.needs(inventory, context)), assignment.objects)
         return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
     except Blocked as error:
-        refuse(app, error.what, error.why)
+        refuse(app, error.what, error.advice)
 
 
 def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:

@@ -15,6 +15,7 @@ from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.journal import rows
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, change_text, result_text, undo_text, when
+from portkey_migrate.journal.stored_texts import read_fixes
 from portkey_migrate.journal.tables import Table, schema
 
 TEXTS = st.text(max_size=12)
@@ -27,7 +28,7 @@ FIELDS = st.dictionaries(TEXTS, VALUES, max_size=4)
 REFS = st.builds(Ref, TEXTS, TEXTS, TEXTS, TEXTS)
 CHANGES = st.builds(Change, REFS, st.none() | FIELDS, st.none() | FIELDS, FIELDS)
 CHECK_RESULTS = st.builds(
-    CheckResult, st.sampled_from(["ok", "warn", "block", "skip", "unknown", "not-yet"]), FIELDS, TEXTS, TEXTS, st.none() | REFS, TEXTS
+    CheckResult, st.sampled_from(["ok", "warn", "block", "skip", "unknown", "not-yet"]), FIELDS, TEXTS, TEXTS.map(read_fixes), st.none() | REFS, TEXTS
 )
 
 

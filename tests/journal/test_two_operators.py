@@ -29,7 +29,7 @@ def test_error_about_a_lock_names_its_operator_and_command(journal: Journal, ope
     journal.flush()
     with pytest.raises(Locked) as raised:
         open_journal(ids=FixedIds("bob", 7))
-    data = dict(raised.value.data)
+    data = vars(raised.value.holder)
     assert (data["who"], data["host"], data["pid"], data["doing"], raised.value.exit) == ("anna", "ws-12", 4411, "app/a, step 2 of 3", 5)
     assert data["since"].isoformat().startswith("2026-11-24T12:00")
 

@@ -62,7 +62,7 @@ class Home:
     def __init__(self, state):
         self.k3s, self.talos, self.state, self.said = Cluster("web:1"), Cluster("web:1@sha256:old"), state, []
         self.recorded = [Row(1, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))]
-        self.moves = [SimpleNamespace(id=1, why="", leaves="prepared", reaches="started", direction="forward", ended=NOW)]
+        self.moves = [SimpleNamespace(id=1, purpose=None, leaves="prepared", reaches="started", direction="forward", ended=NOW)]
 
     def transitions(self, _subject):
         return self.moves
@@ -242,7 +242,9 @@ def test_rollback_warns_of_an_update(home, has_record):
 def test_update_that_guard_has_seen_counts_until_a_rollback(home):
     guard_file.save(home.state, GuardRecord(frozenset(), {"app/shop": (NOW.isoformat(), "shop has a new image on Talos")}))
     assert home.move().rollback().warning().startswith("Warning: shop has a new image on Talos (found Tue 2026-11-24 14:06 UTC)")
-    home.moves.append(SimpleNamespace(id=2, why="", leaves="protected", reaches="prepared", direction="back", ended=NOW + timedelta(seconds=60)))
+    home.moves.append(
+        SimpleNamespace(id=2, purpose=None, leaves="protected", reaches="prepared", direction="back", ended=NOW + timedelta(seconds=60))
+    )
     assert home.rollback().warning() == ""
 
 

@@ -10,7 +10,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment, assign
 from portkey_migrate.apps.assignment.objects import CLAIM, read_cluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.hints import Fixes
+from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import block
@@ -33,7 +33,7 @@ def require_all_kinds(context: Context) -> None:
         raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
     for kind, why in unread.items():
         fix = "start the program that serves it. Delete its API only if nothing uses it, because a CRD takes its objects with it"
-        raise Blocked(f"K3s does not list {kind}: {why}", why=f"{fix}: kubectl get apiservices,crds")
+        raise Blocked(f"K3s does not list {kind}: {why}", fix=Fix(fix, "kubectl get apiservices,crds"))
 
 
 def unassigned_objects(context: Context) -> list[str]:

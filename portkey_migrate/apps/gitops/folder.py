@@ -16,6 +16,7 @@ from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.plan import PlatformNames
@@ -112,7 +113,7 @@ def locate(chosen: str, beside: str, deployed: Iterable[str]) -> Location:
         if top.name and not any(path.is_relative_to(top) for path in taken):
             return Location(str(top).removeprefix("/"), is_hidden=any(top.is_relative_to(path) for path in taken))
     what = f"Talos cannot get the folder {str(candidates[0]).removeprefix('/') or '.'} in Git, because a cluster deploys files from it"
-    raise Blocked(what, why="name an unused folder in phases/migration.yaml: target: {git-folder: PATH}", hint="migrate git")
+    raise Blocked(what, fix=Fix("name an unused folder in phases/migration.yaml", "target: {git-folder: PATH}"), hint="migrate git")
 
 
 def path_of(root: Object) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from itertools import count
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
@@ -30,8 +30,6 @@ T = TypeVar("T")
 PATIENCE = 60.0  # seconds in which a Pod has to begin
 PAUSE = 0.5  # seconds between two looks
 DEADLINE = 365 * 24 * 3600  # seconds; it only has to exist, and must not end a long copy
-#: How the reasons of `why_it_failed` begin that a new Pod would meet again.
-OUT_OF_MEMORY, CANNOT_START, HAS_CRASHED = "ran out of memory", "cannot start its program", "has crashed"
 _SIGNALS = 128  # an exit status above it names a signal
 OWNERS = "metadata.ownerReferences"
 _CONTAINERS = "spec.containers"
@@ -127,23 +125,28 @@ def _written_claims(pod: Mapping[str, Any]) -> set[str]:
     return claims_of({"spec": {"volumes": [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in written]}})
 
 
-def why_it_failed(pod: Mapping[str, Any] | None) -> str:
-    """What Kubernetes says about a Pod that has failed, as the rest of a sentence: `was evicted: …`. "": it has not failed."""
+class PodFailure(NamedTuple):
+    text: str  # the rest of a sentence: `was evicted: …`. "": the Pod has not failed
+    cause: Literal["", "memory", "program"] = ""  # what a new Pod would fail of, too
+
+
+def failure_of_pod(pod: Mapping[str, Any] | None) -> PodFailure:
+    """What Kubernetes says about a Pod that has failed."""
     states = (value_at(status, "state.terminated") or {} for status in value_at(pod, "status.containerStatuses") or ())
     ended: Mapping[str, Any] = next((state for state in states if state.get("exitCode")), {})
     message = " ".join(str(value_at(pod, "status.message") or "").split())
     if ended.get("reason") == "OOMKilled":
         limits = (value_at(container, "resources.limits.memory") for container in value_at(pod, "spec.containers") or ())
         limit = next(filter(None, limits), "")
-        return f"{OUT_OF_MEMORY} ({f'its limit is {limit}' if limit else 'its node has too little'})"
+        return PodFailure(f"ran out of memory ({f'its limit is {limit}' if limit else 'its node has too little'})", "memory")
     if message:
-        return f"{'was evicted' if value_at(pod, 'status.reason') == 'Evicted' else 'was ended by its node'}: {message}"
+        return PodFailure(f"{'was evicted' if value_at(pod, 'status.reason') == 'Evicted' else 'was ended by its node'}: {message}")
     if ended.get("reason") in ("StartError", "ContainerCannotRun"):
-        return f"{CANNOT_START}: {' '.join(str(ended.get('message') or ended['reason']).split())}"
+        return PodFailure(f"cannot start its program: {' '.join(str(ended.get('message') or ended['reason']).split())}", "program")
     if ended:
         code = int(ended["exitCode"])
-        return f"was killed by signal {code - _SIGNALS}" if code > _SIGNALS else f"{HAS_CRASHED} with status {code}"
-    return "has failed, and no reason is given" if value_at(pod, "status.phase") == "Failed" else ""
+        return PodFailure(f"was killed by signal {code - _SIGNALS}") if code > _SIGNALS else PodFailure(f"has crashed with status {code}", "program")
+    return PodFailure("has failed, and no reason is given" if value_at(pod, "status.phase") == "Failed" else "")
 
 
 def part(token: str, name: object) -> str:

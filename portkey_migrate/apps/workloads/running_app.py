@@ -42,7 +42,7 @@ def app_is_as_planned(context: Context) -> CheckResult:
     try:
         inventory = context.migration.discover()
     except Blocked as error:
-        return block(error.what, error.why, cluster="source")
+        return block(error.what, error.advice, cluster="source")
     if not isinstance(inventory, AppInventory):
         return unknown("the app cannot be read from the source")
     members = ", ".join(f"{m.kind} {m.name}" for m in inventory.members)

@@ -101,4 +101,4 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
 def _lines(fix: Fixes) -> tuple[Fix, ...]:
     """Escapes line breaks inside each line: one in an object's name could otherwise add a command for the operator to run."""
     lines = (Fix(line) if isinstance(line, str) else line for line in ([fix] if isinstance(fix, (str, Fix)) else fix))
-    return tuple(replace(line, text=visible(line.text), to_copy=visible(line.to_copy)) for line in lines if str(line))
+    return tuple(replace(line, text=visible(line.text), to_copy=visible(line.to_copy)) for line in lines if line)

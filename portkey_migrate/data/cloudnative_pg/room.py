@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, part, trial, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import PAUSE, HelperPods, failure_of_pod, part, trial
 from portkey_migrate.apps.storage.postgres import Object
 from portkey_migrate.apps.workloads.pod_problems import why_it_waits
 from portkey_migrate.core.cluster.context import is_finished
@@ -62,7 +62,7 @@ class RoomTrial:
         with suppress(ValueError):
             blocks, block_size = map(int, (value_at(state, "terminated.message") or "").split())
             return blocks * block_size
-        why = why_it_failed(pod) or f"has not run: {why_it_waits(self._system, self._pod)}"
+        why = failure_of_pod(pod).text or f"has not run: {why_it_waits(self._system, self._pod)}"
         raise SendRefused(0, "NoRoom", f"the Pod that tries a new volume on the {self._pod.system} {why.rstrip('.')}. No data was deleted")
 
     def remove(self, name: str) -> None:

@@ -19,7 +19,7 @@ from typing import Any, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT, OWNERS, HelperPods, part, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT, OWNERS, HelperPods, failure_of_pod, part
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
@@ -178,7 +178,7 @@ class Copies(HelperPods):
             if (lost := _loss(side, pod)) and not (has_ended_well and side == copy.receiver):
                 line = self._error_of(copy.pod(side)) if pod.object is not None else {}
                 if not line:
-                    return {**status, "lost": lost}
+                    return {**status, "lost": lost, "cause": "" if pod.deleting else failure_of_pod(pod.object).cause}
                 break
         if line.get("error"):
             return {**status, "line": line, "error": self.for_display(copy.pod(copy.sender), str(line["error"]))}
@@ -292,7 +292,7 @@ class Copies(HelperPods):
         """Where the other cluster reaches the receiver: a port of its node. Empty while it has none."""
         system, ref = self.systems[copy.receiver], copy.pod(copy.receiver)
         pod = system.read(ref).object
-        if failure := why_it_failed(pod):
+        if failure := failure_of_pod(pod).text:
             raise SendRefused(0, "Failed", f"its Pod on the {copy.receiver} {failure}")
         host = value_at(pod, "status.hostIP")
         ports = value_at(system.read(replace(ref, kind="Service")).object, "spec.ports") if host else None
@@ -321,5 +321,5 @@ def _loss(side: str, pod: Observation) -> str:
     """Why a Pod cannot go on. "": it can."""
     if pod.object is None or pod.deleting:
         return f"its Pod on the {side} was deleted"
-    reason = why_it_failed(pod.object) or ("has ended" if is_finished(pod.object) else "")
+    reason = failure_of_pod(pod.object).text or ("has ended" if is_finished(pod.object) else "")
     return f"its Pod on the {side} {reason}" if reason else ""

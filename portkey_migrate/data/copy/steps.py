@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, ClassVar
 
-from portkey_migrate.apps.storage import helper_pods
 from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app, place_of_app
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
@@ -219,13 +218,13 @@ class CopyVolume(_OfPass):
             reason = status["line"].get("reason", "")
             return block(f"{error.rstrip('.')}{self._remedy(reason, change, context)}", reason=reason)
         if lost := status.get("lost"):
-            return self._after_loss(lost)
+            return self._after_loss(lost, status.get("cause", ""))
         return self._while_running(status, context)
 
-    def _after_loss(self, lost: str) -> CheckResult:
-        if helper_pods.OUT_OF_MEMORY in lost:
+    def _after_loss(self, lost: str, cause: str) -> CheckResult:
+        if cause == "memory":
             return block(f"{lost}. It needs up to 256Mi: see the LimitRange of namespace {self.namespace}, and the free memory of the node")
-        if helper_pods.CANNOT_START in lost or helper_pods.HAS_CRASHED in lost:
+        if cause == "program":
             return block(f"{lost}. Its image needs Python 3.11 or newer and `openssl`: see `helper-images` in phases/migration.yaml")
         return block(lost, "", **{SEND_AGAIN: True})
 

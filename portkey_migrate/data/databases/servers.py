@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import IO, Any, cast
 
 from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.storage.helper_pods import HelperPods, part, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import HelperPods, failure_of_pod, part
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_pod
@@ -111,7 +111,7 @@ class Databases(System):
         script = command(where["engine"], "restore", str(dump.stat().st_size), server.get("owner", ""), server.get("libraries", ""))
         with dump.open("rb") as file:
             result = self._run([*self._kubectl(pod.system), "exec", "--stdin", "-n", pod.namespace, pod.name, "--", *script], TRIAL_TIMEOUT, file)
-        failure = why_it_failed(system.read(pod).object) if result.code else ""
+        failure = failure_of_pod(system.read(pod).object).text if result.code else ""
         self._remove(pod, part(token, "end"))
         if result.code or result.stdout.split()[-1:] != ["restored"]:
             why = f"its Pod {failure.rstrip('.')}" if failure else problem_in(result.stderr)

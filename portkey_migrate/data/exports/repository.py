@@ -20,7 +20,7 @@ from datetime import datetime
 from typing import Any, Final, TypedDict, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
-from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, part, placed, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, failure_of_pod, part, placed
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
@@ -166,7 +166,7 @@ class Exports(HelperPods, System):
         return found[1] if found else ""
 
     def _first_error(self, job: Job) -> str:
-        reason = why_it_failed(self.systems[job.side].read(job.pod).object)
+        reason = failure_of_pod(self.systems[job.side].read(job.pod).object).text
         output = self.output(job.pod, "restic", lines=_ERROR_LINES)
         messages = (value_at(record, "error.message") or record.get("message") for record in output["records"])
         if message := next(filter(None, messages), ""):

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.storage.helper_pods import why_it_failed
+from portkey_migrate.apps.storage.helper_pods import failure_of_pod
 from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
@@ -107,7 +107,7 @@ class MakeTestObject(Step):
         if change.ref.kind == "Pod":
             if status.get("phase") == "Failed":
                 logs = Fix(to_copy=shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object]))
-                return block(f"{self.object}: the Pod has failed: it {why_it_failed(seen.object)}", logs)
+                return block(f"{self.object}: the Pod has failed: it {failure_of_pod(seen.object).text}", logs)
             if status.get("phase") == "Succeeded":
                 return ok("the Pod has succeeded")
             why = ": ".join(filter(None, (self._missing_volume(context), explain(context, change.ref, [seen.object])[0])))

@@ -110,7 +110,7 @@ def _newest(context: Context) -> dict[str, datetime | None] | CheckResult:
     try:
         vms = {vm["metadata"]["name"]: vm for vm in context.list("proxmox", "VM")}
     except Usage as error:  # Proxmox is not configured, which is reported like a failed check
-        return unknown(error.what, error.why, cluster="proxmox")
+        return unknown(error.what, error.advice, cluster="proxmox")
     out: dict[str, datetime | None] = {}
     new_nodes = {name for name, node in context.plan.nodes.items() if node.new is not None}
     for name, vm in context.plan.vms.items():

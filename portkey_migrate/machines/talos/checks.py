@@ -158,7 +158,7 @@ def install_disk_is_known(context: Context) -> CheckResult:
     try:
         disks, name = disks_to_erase(context, context.node)
     except Blocked as error:
-        return block(error.what, error.why, cluster="talos")
+        return block(error.what, error.advice, cluster="talos")
     sent = context.changes.get(f"apply-config:{context.node.name}")
     recorded = value_at(sent.sent_only, "setup.disk") if sent is not None and not context.node.config else None
     if recorded and recorded not in (disks[0].name, *disks[0].links):

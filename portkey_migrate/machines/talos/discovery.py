@@ -15,6 +15,7 @@ from portkey_migrate.apps.nodes.k3s_servers import labels_of
 from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Node, NodeInventory, Ref
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
@@ -130,8 +131,9 @@ def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
     agreed = _agreed_disks(context, node, now)
     disks = agreed if own is None and agreed else install_disk.named(now, node, own)
     if other := next((disk for disk in disks if disk.content and disk not in agreed), None):
-        advice = f"in {node.config}, name the disk by its link in /dev/disk/by-id" if node.config else f"migrate rollback node {node.name}"
-        raise Blocked(f"Talos would erase {other} of {node.name}, which is not empty and was not named in a question", why=advice)
+        by_link = Fix(f"in {node.config}, name the disk by its link in /dev/disk/by-id")
+        advice = by_link if node.config else Fix(to_copy=f"migrate rollback node {node.name}")
+        raise Blocked(f"Talos would erase {other} of {node.name}, which is not empty and was not named in a question", fix=advice)
     return disks, install_disk.name_in_configuration(disks[0], now)
 
 

@@ -89,7 +89,7 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
     try:
         disks = install_disk.chosen(hardware, node, install_disk.own_install(node, context.plan.home))
     except Blocked as error:
-        yield block(error.what, error.why)
+        yield block(error.what, error.advice)
     else:
         yield ok(f"Talos will erase {' or '.join(map(str, disks))} of {node.name}")
 

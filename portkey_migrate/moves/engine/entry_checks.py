@@ -67,7 +67,7 @@ def _result_of(context: Context, check: checks.CheckDefinition) -> CheckResult:
             context.clock.sleep(RETRY_INTERVAL)
             result = check.run(context.refresh())
     except Blocked as error:
-        return block(error.what, error.why)
+        return block(error.what, error.advice)
     if result.verdict == "not-yet":
         result = check_until(context, check.id, min(check.timeout, MAX_WAIT))
     return result.changed(verdict="block") if result.verdict == "not-yet" else result

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable
 
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
-from portkey_migrate.apps.storage.helper_pods import node_of_app, placed, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import failure_of_pod, node_of_app, placed
 from portkey_migrate.apps.workloads.pod_problems import why_it_waits
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
@@ -106,7 +106,7 @@ class DiscardKeptFiles(Step):
             return ok(f"{self.folder} is deleted")
         is_late = context.seconds_since(f"began:{self.pod}") > _DISCARD_SECONDS
         late = f"has not ended: {why_it_waits(context.systems['target'], change.ref)}" if is_late else ""
-        if failure := "was deleted" if pod is None else why_it_failed(pod) or late:
+        if failure := "was deleted" if pod is None else failure_of_pod(pod).text or late:
             what = f"{self.folder} stays in claim {self.namespace}/{self.claim} on Talos: the Pod that deletes it {failure}"
             return warn(what, **{LEFTOVER: self.folder})
         return not_yet(f"{self.folder} is being deleted", Ref("target", "Pod", self.namespace, ""), "Pods to end", **{RETRY_AFTER: 5.0})

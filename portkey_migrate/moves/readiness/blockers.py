@@ -31,7 +31,7 @@ def stranded_apps(subjects: Subjects) -> dict[str, str]:
 
 def refusal(subjects: Subjects, subject: Subject, error: Blocked) -> CheckRecord:
     """A refusal to read or to plan a subject, as a failed check."""
-    result = error.result or block(error.what, error.why or [Fix(to_copy=str(hint)) for hint in error.hints])
+    result = error.result or block(error.what, error.advice or [Fix(to_copy=str(hint)) for hint in error.hints])
     return CheckRecord(subject.id, error.check or "app-is-as-planned", result, subjects.ports.clock.now())
 
 

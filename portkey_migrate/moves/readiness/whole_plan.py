@@ -23,7 +23,7 @@ def everything_is_assigned(context: Context) -> CheckResult:
     try:
         unassigned = context.migration.unassigned()
     except Blocked as error:
-        return unknown(error.what, error.why, cluster="source")
+        return unknown(error.what, error.advice, cluster="source")
     if unassigned:
         advice = Fix("add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:")
         fix = [advice, *file_lines("leave-behind:", "  objects:", *(f"  - {name}" for name in unassigned))]

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.copying import copy_of
-from portkey_migrate.apps.storage.helper_pods import PATIENCE, placed, why_it_failed
+from portkey_migrate.apps.storage.helper_pods import PATIENCE, failure_of_pod, placed
 from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, hanging_containers, newest_warning, problems_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.conditions import condition_of
@@ -195,8 +195,8 @@ def _report_of(context: Context, trial: str, pod: str) -> Mapping[str, Any]:
 
 def _while_silent(context: Context, ref: Ref) -> CheckResult:
     pod = context.get(ref).object
-    if pod is None or why_it_failed(pod):
-        return block(f"the Pod {ref.name} of `migrate` {why_it_failed(pod) or 'was deleted'}")
+    if pod is None or failure_of_pod(pod).text:
+        return block(f"the Pod {ref.name} of `migrate` {failure_of_pod(pod).text or 'was deleted'}")
     return not_yet(explain(context, ref, [pod])[0] or f"the Pod {ref.name} of `migrate` has not reported yet", **_EACH_SECOND)
 
 

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.systems.talos.documents import documents_in
 
 _BY_ID = "/dev/disk/by-id/"
@@ -45,12 +46,12 @@ def named(disks: Sequence[Disk], node: Node, own: Mapping[str, Any] | None) -> l
         found = [disk for disk in disks if name in (disk.name, *disk.links)]
     elif len(disks) > 1:
         raise Blocked(
-            f"{node.name} has {len(disks)} disks, and the plan does not say which one Talos gets: {_listed(disks)}", why=_advice(disks, node)
+            f"{node.name} has {len(disks)} disks, and the plan does not say which one Talos gets: {_listed(disks)}", fix=_advice(disks, node)
         )
     else:
         name, found = "for Talos", [*disks]
     if not found:
-        raise Blocked(f"{node.name} has no disk {name}; it has {_listed(disks)}", why=_advice(disks, node))
+        raise Blocked(f"{node.name} has no disk {name}; it has {_listed(disks)}", fix=_advice(disks, node))
     return found
 
 
@@ -60,12 +61,12 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
         erase = shell_line(["wipefs", "--all", used.lasting_name])
         raise Blocked(
             f"{used} of {node.name} has Talos already, so the Talos ISO would halt",
-            why=f"save what you need from it, then run on {node.name}: {erase}",
+            fix=Fix(f"save what you need from it, then run on {node.name}", erase),
         )
     is_named = bool(node.install_disk or own)
     found = named([disk for disk in hardware.disks if is_named or not disk.is_kept], node, own)
     if kept := next((disk for disk in found if disk.is_kept), None):
-        raise Blocked(f"Talos would erase {kept} of {node.name}, which an app keeps as its data disk", why=_advice(hardware.disks, node))
+        raise Blocked(f"Talos would erase {kept} of {node.name}, which an app keeps as its data disk", fix=_advice(hardware.disks, node))
     use_link = f"in {node.config}, name the disk only by its link in {_BY_ID} (docs/machines.md#your-own-configuration-or-a-cluster-that-exists)"
     if len(found) > 1:
         raise Blocked(f"the diskSelector of {node.name} could match {_listed(found)}", why=use_link)
@@ -92,7 +93,7 @@ def found_again(old: Disk, before: Sequence[Disk], now: Sequence[Disk], node: No
             why="connect the disks as they were when K3s ran, and remove other ones",
         )
     if same[0].content and not old.content:
-        raise Blocked(f"{old} of {node.name} is not empty any more: Talos finds {same[0]}", why=f"migrate rollback node {node.name}")
+        raise Blocked(f"{old} of {node.name} is not empty any more: Talos finds {same[0]}", fix=Fix(to_copy=f"migrate rollback node {node.name}"))
     return same[0]
 
 
@@ -104,7 +105,7 @@ def new_disk_of_vm(drives: Mapping[str, str], now: Sequence[Disk], node: Node) -
     if len(found) != 1 or found[0].content:
         raise Blocked(
             f"Talos does not find the new, empty disk of {node.name} for certain; it finds {_listed(now)}",
-            why=f"compare them with the disks in: qm config {node.vm}",
+            fix=Fix("compare them with the disks in", f"qm config {shell_word(node.vm)}"),
         )
     return found[0]
 
@@ -133,11 +134,11 @@ def _listed(disks: Sequence[Disk]) -> str:
     return "; ".join(map(str, disks)) or "none"
 
 
-def _advice(disks: Sequence[Disk], node: Node) -> str:
+def _advice(disks: Sequence[Disk], node: Node) -> Fix:
     """Proposes only a disk that is empty."""
     if node.config:
-        return f"correct the disk for the installation in {node.config}"
+        return Fix(f"correct the disk for the installation in {node.config}")
     empty = [disk for disk in disks if not disk.content]
     if len(empty) == 1:
-        return f"for the empty disk, add to {node.name} in phases/migration.yaml: install-disk: {empty[0].lasting_name}"
-    return f"choose the disk that Talos erases, and add to {node.name} in phases/migration.yaml: install-disk: {_BY_ID}NAME"
+        return Fix(f"for the empty disk, add to {node.name} in phases/migration.yaml", f"install-disk: {empty[0].lasting_name}")
+    return Fix(f"choose the disk that Talos erases, and add to {node.name} in phases/migration.yaml", f"install-disk: {_BY_ID}NAME")

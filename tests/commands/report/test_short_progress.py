@@ -119,12 +119,11 @@ def test_copy_has_a_bar_and_its_figures():
     assert progress.live() == [f"◐ vaultwarden  Copy the volumes                 5s  {'█' * 5}{'░' * 15} 25%", f"    {why}"]
 
 
-@pytest.mark.parametrize(
-    ("why", "text"),
-    [("confirm: the answer was no", "Undoing the steps before the question"), ("scale-up: no Pod", "Automatic rollback. Reason: scale-up: no Pod")],
-)
-def test_answer_no_is_not_shown_as_a_failure(why, text):
-    [line] = ShortProgress(UTC, 80).lines({"event": "begin", "subject": APP, "direction": "back", "automatic": True, "why": why})
+@pytest.mark.parametrize(("answer", "text"), [("block", "Undoing the steps before the question"), ("ok", "Automatic rollback. Reason: any")])
+def test_answer_no_is_not_shown_as_a_failure(answer, text):
+    progress = ShortProgress(UTC, 80)
+    row(progress, Confirm("Stop it?"), verdict=answer)
+    [line] = progress.lines({"event": "begin", "subject": APP, "direction": "back", "automatic": True, "why": "any"})
     assert line.endswith(text)
 
 

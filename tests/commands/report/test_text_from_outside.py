@@ -29,7 +29,7 @@ from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.history import History
-from portkey_migrate.core.errors import Blocked, Locked, NeedsOperator, PlanInvalid
+from portkey_migrate.core.errors import Blocked, Holder, Locked, NeedsOperator, PlanInvalid
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord
@@ -55,7 +55,7 @@ def append_to_texts(data: Any, text: str, field: str = "") -> Any:
         case str():
             new = data if field in FIXED_FIELDS or re.match(r"\d{4}-\d\d-\d\dT", data) else f"{data}{text}"
         case CheckResult():  # created with `block`, which escapes line breaks in each line of the fix
-            result = block(append_to_texts(data.message, text), [append_to_texts(line, text) for line in data.fix.split("\n") if line])
+            result = block(append_to_texts(data.message, text), [append_to_texts(fix, text) for fix in data.fixes])
             new = result.changed(verdict=data.verdict, values=append_to_texts(data.values, text))
         case Mapping():
             new = {(append_to_texts(key, text) if "/" in str(key) else key): append_to_texts(value, text, str(key)) for key, value in data.items()}
@@ -129,7 +129,7 @@ def _errors(text: str) -> list[Failure]:
     parts = append_to_texts({"why": "why", "safe": "safe"}, text)
     return [
         Failure(Blocked(f"what{text}", **parts, hint=("migrate status", "migrate advance"), check="x", result=result)),
-        Failure(Locked(f"what{text}", **parts, since=NOW, **holder)),
+        Failure(Locked(f"what{text}", **parts, holder=Holder(since=NOW, **holder))),
         Failure(PlanInvalid(f"what{text}", **parts, faults=[f"phases/a{text}.yaml:1:1: {n}{text}" for n in range(12)])),
         Failure(NeedsOperator(f"what{text}", **parts)),
     ]

@@ -292,7 +292,7 @@ def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypat
 def test_refused_connection_is_shown_only_when_the_receiver_should_listen(home: Home) -> None:
     change, context = home.start(FORWARD), home.context()
     home.pod("target")["status"]["phase"] = "Running"
-    home.answer(warning="No connection to 192.168.1.20:30791: Connection refused. Trying again")
+    home.answer(warning="No connection to 192.168.1.20:30791: Connection refused. Trying again", reason="no-connection")
     assert FORWARD.verify(change, context).message == "its Pod on the target is starting"
     context.clock.sleep(11)
     assert FORWARD.verify(change, context).message.endswith("Connection refused. Trying again")

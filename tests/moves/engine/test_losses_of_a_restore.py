@@ -18,7 +18,7 @@ def announcement(image, stopped_at):
     typical = kinds.by_name("app").typical("notes", "copied")
     inventory = replace(typical, volumes=(replace(typical.volumes[0], claim="data", way=COPY, image=image, share=""),), shares=(), replicated=())
     app = SimpleNamespace(id="app/notes", kind="app", method="copy", state="protected")
-    move = SimpleNamespace(id=stopped_at, why="", outcome="done", reaches="protected", ended=TAKEN)
+    move = SimpleNamespace(id=stopped_at, purpose=None, outcome="done", reaches="protected", ended=TAKEN)
     rows = [
         SimpleNamespace(item={"effect": effect}, attempt=1, sent_at=TAKEN.replace(hour=stopped_at)) for effect in ("stops:source", "starts:target")
     ]

@@ -28,6 +28,7 @@ from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, Ta
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.apps.platform.installed import looks_secret
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import hide
@@ -182,7 +183,9 @@ def _locate(chosen: str, url: str, deployers: Sequence[Object]) -> Location:
         if finder is None:
             return Location(str(top))
         what = f"{finder.kind} {finder.name} would deploy Talos' folder {top} in Git"
-    raise Blocked(what, why="exclude it there, or name another folder in phases/migration.yaml: target: {git-folder: PATH}", hint="migrate git")
+    raise Blocked(
+        what, fix=Fix("exclude it there, or name another folder in phases/migration.yaml", "target: {git-folder: PATH}"), hint="migrate git"
+    )
 
 
 def _finds(deployer: Object, url: str, top: PurePosixPath) -> Iterator[bool]:

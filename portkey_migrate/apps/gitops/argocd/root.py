@@ -91,7 +91,7 @@ def has_let_go(context: Context) -> CheckResult:
         root = context.get(context.application("target", ROOT)).object
         if not value_at(root, _DIRECTORY) and any(entry["name"] == name for entry in in_git(root, "Application")):
             what = f"{ROOT} still deploys Application {name} from Git, which could start the app on both clusters"
-            fix = CommitOfTalosFolder(f"{_COMMIT}, and then on Talos", f"argocd app get {ROOT} --refresh")
+            fix = CommitOfTalosFolder(f"{_COMMIT}, and then on Talos", f"argocd app get {shell_word(ROOT)} --refresh")
             return not_yet(what, context.application("target", ""), "your commit", cluster="target").changed(fix=fix)
         if is_automated(context.get(context.application("target", name)).object):
             what = f"Application {name} on Talos syncs automatically, so the app would run on both clusters"

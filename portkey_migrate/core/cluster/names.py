@@ -101,7 +101,7 @@ def quota_key(resource: str) -> str:
 
 def own_snapshots(names: Iterable[str]) -> list[str]:
     """The names of snapshots that `migrate` created."""
-    return [name for name in names if _KEY.fullmatch(name)]
+    return [name for name in names if is_key(name)]
 
 
 def is_key(text: str) -> bool:

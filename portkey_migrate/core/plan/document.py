@@ -127,13 +127,10 @@ class Document:
     def convert(self, node: Any, loc: tuple[str | int, ...] = ()) -> Any:
         """Converts a node to data. Adds a fault for each unsupported value, and replaces it with None."""
         if type(node) is yaml.ScalarNode:
-            scalar = _SCALARS.get(node.tag)
-            if scalar is not None:
-                try:
-                    return scalar(node.value)
-                except ValueError:
-                    pass
-            return self._add_fault(node, loc, "unsupported type; use text, a number, true or false")
+            try:
+                return _SCALARS[node.tag](node.value)
+            except (KeyError, ValueError):
+                return self._add_fault(node, loc, "unsupported type; use text, a number, true or false")
         if id(node) in self._converted:
             return self._converted[id(node)]  # an alias
         if len(loc) > _MAX_DEPTH:
@@ -186,16 +183,14 @@ def first_bytes(path: Path) -> bytes:
 
 def read(file: str, data: bytes) -> Document:
     """Reads a file from its bytes. Errors are added to `faults` and not raised."""
-    document = Document(file)
     if len(data) > _MAX_SIZE:
-        document.faults.append(Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a file of a plan"))
-        return document
+        return Document(file, faults=[Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a file of a plan")])
     try:
         text = data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         before = data[: error.start]
-        document.faults.append(Fault(file, before.count(b"\n") + 1, error.start - before.rfind(b"\n"), "", "is not UTF-8"))
-        return document
+        return Document(file, faults=[Fault(file, before.count(b"\n") + 1, error.start - before.rfind(b"\n"), "", "is not UTF-8")])
+    document = Document(file)
     document.faults += [Fault(file, *_line_and_column(text, start), "", _SECRET_FOUND, secret=True) for start, _ in secrets.spans(text)]
     try:
         document.root = yaml.compose(text, _Parser)
@@ -216,9 +211,8 @@ def read(file: str, data: bytes) -> Document:
 
 def _question(choices: Any) -> str:
     """`choices`: a list of possible values, or a text that describes the value."""
-    if isinstance(choices, list):
-        return f"{UNDECIDED}; replace `{{{DECIDE}: …}}` with one of: {', '.join(map(str, choices))}"
-    return f"{UNDECIDED}; replace `{{{DECIDE}: …}}` with {choices}"
+    wanted = f"one of: {', '.join(map(str, choices))}" if isinstance(choices, list) else choices
+    return f"{UNDECIDED}; replace `{{{DECIDE}: …}}` with {wanted}"
 
 
 def _line_and_column(text: str, offset: int) -> tuple[int, int]:

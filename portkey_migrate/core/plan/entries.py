@@ -6,12 +6,12 @@ A key gets a field only when it has an effect. Until then it is an unknown key, 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from contextlib import suppress
 from ipaddress import ip_address, ip_interface
-from typing import Annotated, Any, Literal, Self
+from typing import Annotated, Any, Literal
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.plan import PlatformNames
@@ -23,7 +23,7 @@ from portkey_migrate.core.plan.faults import did_you_mean
 NAME = r"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 
 
-def _matches(pattern: str, what: str) -> Callable[[str], str]:
+def _matches(pattern: str, what: str) -> AfterValidator:
     shape = re.compile(pattern)
 
     def check(text: str) -> str:
@@ -31,7 +31,7 @@ def _matches(pattern: str, what: str) -> Callable[[str], str]:
             raise ValueError(what)
         return text
 
-    return check
+    return AfterValidator(check)
 
 
 def _timezone(text: str) -> str:
@@ -52,13 +52,11 @@ def _address(text: str) -> str:
 
 def _network(text: str) -> str:
     """Returns the text unchanged. Host bits are allowed, because existing clusters can have them; `migrate lint` warns about them."""
-    try:
+    with suppress(ValueError):
         ip_interface(text)
-    except ValueError:
-        raise ValueError("should be a network such as 10.44.0.0/16") from None
-    if "/" not in text:
-        raise ValueError("should be a network such as 10.44.0.0/16")
-    return text
+        if "/" in text:
+            return text
+    raise ValueError("should be a network such as 10.44.0.0/16")
 
 
 class RemovedItem:
@@ -77,13 +75,11 @@ def _kebab(name: str) -> str:
 
 Name = Annotated[
     str,
-    AfterValidator(_matches(NAME, "should be a Kubernetes name (lower-case letters, digits and dashes)")),
+    _matches(NAME, "should be a Kubernetes name (lower-case letters, digits and dashes)"),
     Field(json_schema_extra={"pattern": NAME}),
 ]
 # Stripped, because the text of a YAML block ends with a line break.
-Text = Annotated[
-    str, AfterValidator(_matches(r"(?s).*\S.*", "should not be empty")), AfterValidator(str.strip), Field(json_schema_extra={"pattern": r"\S"})
-]
+Text = Annotated[str, _matches(r"(?s).*\S.*", "should not be empty"), AfterValidator(str.strip), Field(json_schema_extra={"pattern": r"\S"})]
 Duration = Annotated[
     float,
     BeforeValidator(times.seconds, json_schema_input_type=Annotated[str, Field(pattern=times.DURATION_PATTERN, examples=["3m", "1h30m", "7d"])]),
@@ -120,17 +116,16 @@ Done = Annotated[
     ),
 ]
 Needs = dict[str, str]  # the loader checks the names, when it has read all files
+Address = Annotated[str, AfterValidator(_address)]
 MacAddress = Annotated[
-    str, AfterValidator(_matches(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}", "should be a MAC address such as bc:24:11:ad:b2:f3")), AfterValidator(str.lower)
+    str, _matches(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}", "should be a MAC address such as bc:24:11:ad:b2:f3"), AfterValidator(str.lower)
 ]
-VolumeId = Annotated[str, AfterValidator(_matches(r"[a-zA-Z][\w.-]*:\S+", "should be a volume id of Proxmox such as local:iso/talos.iso"))]
-RelativePath = Annotated[str, AfterValidator(_matches(r"(?!/|~)(?!(.*/)?\.\./)\S+", "should be a path inside the folder that holds phases/"))]
-PathInGit = Annotated[
-    str, AfterValidator(_matches(r"(?!/|~)(?!(.*/)?\.\.(/|$))[^\\\x00-\x1f]+", "should be a path inside the repository, such as clusters/talos"))
-]
-CopiedName = Annotated[str, AfterValidator(_matches(r"[A-Z][\w.-]+(/[a-z0-9-]*)?/[\w.:-]+", "should be KIND/NAMESPACE/NAME, or KIND/NAME"))]
+VolumeId = Annotated[str, _matches(r"[a-zA-Z][\w.-]*:\S+", "should be a volume id of Proxmox such as local:iso/talos.iso")]
+RelativePath = Annotated[str, _matches(r"(?!/|~)(?!(.*/)?\.\./)\S+", "should be a path inside the folder that holds phases/")]
+PathInGit = Annotated[str, _matches(r"(?!/|~)(?!(.*/)?\.\.(/|$))[^\\\x00-\x1f]+", "should be a path inside the repository, such as clusters/talos")]
+CopiedName = Annotated[str, _matches(r"[A-Z][\w.-]+(/[a-z0-9-]*)?/[\w.:-]+", "should be KIND/NAMESPACE/NAME, or KIND/NAME")]
 _PATH_RULE = "should be a path that begins with /"
-Path = Annotated[str, AfterValidator(_matches(r"^/\S*$", _PATH_RULE)), Field(json_schema_extra={"pattern": r"^/\S*$"})]
+Path = Annotated[str, _matches(r"^/\S*$", _PATH_RULE), Field(json_schema_extra={"pattern": r"^/\S*$"})]
 
 
 def _paths(value: Any) -> Any:
@@ -150,14 +145,6 @@ class Entry(BaseModel):
     model_config = ConfigDict(extra="forbid", frozen=True, strict=True, alias_generator=_kebab)
 
     @classmethod
-    def parse(cls, value: Any) -> tuple[Self | None, list[Any]]:
-        """The entry, or None and the errors of pydantic."""
-        try:
-            return cls.model_validate(value), []
-        except ValidationError as error:
-            return None, error.errors(include_url=False)
-
-    @classmethod
     def keys(cls) -> dict[str, Any]:
         """The type of each key's value."""
         return {str(field.alias): field.annotation for field in cls.model_fields.values()}
@@ -167,8 +154,8 @@ class Entry(BaseModel):
 PRODUCTS = ("gitops", "ingress")
 
 
-NodeName = Annotated[str, AfterValidator(_matches(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?", "should be the name of a node"))]
-NamespacedName = Annotated[str, AfterValidator(_matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME"))]
+NodeName = Annotated[str, _matches(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?", "should be the name of a node")]
+NamespacedName = Annotated[str, _matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME")]
 
 
 class ClusterEntry(Entry):
@@ -176,9 +163,9 @@ class ClusterEntry(Entry):
 
     uid: Annotated[
         str,
-        AfterValidator(_matches(r"^(pending|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$", "should be the UID of namespace kube-system, or pending")),
+        _matches(r"^(pending|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$", "should be the UID of namespace kube-system, or pending"),
     ] = Field("pending", description="UID of the namespace kube-system. Optional. If set, it must match the confirmed cluster.")
-    vip: Annotated[str, AfterValidator(_address)] | None = Field(None, description="Address of the API server.")
+    vip: Address | None = Field(None, description="Address of the API server.")
     pods: Annotated[str, AfterValidator(_network)] | None = None
     services: Annotated[str, AfterValidator(_network)] | None = None
     kubernetes: Text | None = Field(None, description="Version.")
@@ -193,7 +180,9 @@ class ClusterEntry(Entry):
         return self.model_dump(exclude={"kind", "uid", "machines", "vms", "volumes", *PRODUCTS, *vars(PlatformNames())}, exclude_none=True)
 
     def names(self) -> PlatformNames:
-        return PlatformNames(self.argocd_namespace, self.ingress_service)
+        given = self.model_dump(include=set(vars(PlatformNames())), exclude_none=True)
+        names: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in given.items()}
+        return PlatformNames(**names)
 
 
 class SourceEntry(ClusterEntry):
@@ -206,9 +195,6 @@ class SourceEntry(ClusterEntry):
         list(PlatformNames.secret_generators), description="How the names of Jobs begin that generate passwords. They block apps with data."
     )
 
-    def names(self) -> PlatformNames:
-        return PlatformNames(self.argocd_namespace, self.ingress_service, tuple(self.global_secrets), tuple(self.secret_generators))
-
 
 class MachineEntry(Entry):
     """What a Talos machine gets."""
@@ -217,8 +203,8 @@ class MachineEntry(Entry):
     installer: Text | None = Field(None, description="Installer image with the extensions that your nodes need.")
     storage: Name | None = Field(None, description="Storage in Proxmox VE for the new disk.")
     disk: Annotated[int, Field(ge=10, description="Size of the new disk in GiB")] | None = None
-    gateway: Annotated[str, AfterValidator(_address)] | None = None
-    nameserver: Annotated[str, AfterValidator(_address)] | None = None
+    gateway: Address | None = None
+    nameserver: Address | None = None
     bridge: Name | None = Field(None, description="Network bridge in Proxmox VE for a new VM. Default: `vmbr0`.")
     vlan: Annotated[int, Field(ge=1, le=4094, description="VLAN tag of the network card of a new VM")] | None = None
     patches: list[RelativePath] | None = Field(None, description="Patches for the machine configuration, relative to the folder of `phases/`.")
@@ -227,21 +213,18 @@ class MachineEntry(Entry):
 class TargetEntry(ClusterEntry):
     kind: Literal["talos"]
     talos: Text | None = Field(None, description="Version.")
-    takes_over_vip: Annotated[str, AfterValidator(_address)] | None = Field(
+    takes_over_vip: Address | None = Field(
         None, description="The virtual address of the API of K3s. `migrate finish` adds it to the control planes, which keep `vip`."
     )
     machines: MachineEntry = Field(MachineEntry.model_construct(), description="Settings of all Talos machines. A node can override each one.")
     git_folder: PathInGit | None = Field(None, description="Talos' own folder in your Git repository. Default: `talos`, beside the folder of K3s.")
-
-    def names(self) -> PlatformNames:
-        return PlatformNames(self.argocd_namespace, self.ingress_service, git_folder=self.git_folder or "")
 
 
 class NewNode(Entry):
     """A virtual machine that does not exist yet."""
 
     host: Name
-    ip: Annotated[str, AfterValidator(_address)]
+    ip: Address
     cpu: Annotated[int, Field(ge=1)]
     memory: Annotated[int, Field(ge=1024, description="MiB")]
 
@@ -254,7 +237,7 @@ class NodeEntry(MachineEntry):
     becomes: Literal["controlplane", "worker"]
     agent: bool = Field(default=False, description="It is an agent of K3s, so `migrate lint` does not count it as a member of etcd.")
     new: NewNode | None = None
-    install_disk: Annotated[str, AfterValidator(_matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1"))] | None = Field(
+    install_disk: Annotated[str, _matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1")] | None = Field(
         None, description="Disk for Talos, as the old system names it. Required if a machine without `vm` has more than one."
     )
     config: RelativePath | None = Field(None, description="Your own machine configuration. `migrate` applies it as it is.")
@@ -273,7 +256,7 @@ class AllAtOnceEntry(Entry):
 
     outage: Duration = Field(28_800.0, description="Limit for the downtime of all apps together.")
     window: OutageWindow | None = Field(None, description="When the downtime may begin.")
-    exports: Annotated[Text, AfterValidator(_matches(r"rest:https?://\S+|[~/]\S*", "should be rest:http://HOST:PORT/NAME, or a folder"))] = Field(
+    exports: Annotated[Text, _matches(r"rest:https?://\S+|[~/]\S*", "should be rest:http://HOST:PORT/NAME, or a folder")] = Field(
         description="A restic repository that no machine of K3s holds. Its objects and the files that Talos cannot reach are exported to it. "
         "A folder of your machine is enough if all files are on Ceph or NFS.",
         examples=["rest:http://192.168.1.5:8000/home"],
@@ -281,13 +264,11 @@ class AllAtOnceEntry(Entry):
 
 
 _OBJECT = r"[A-Za-z][A-Za-z0-9.-]*/([a-z0-9-]+/)?[^/\s]+"
-ObjectName = Annotated[str, AfterValidator(_matches(_OBJECT, "should be KIND/NAMESPACE/NAME, or KIND/NAME for an object without a namespace"))]
-FolderOrObject = Annotated[str, AfterValidator(_matches(rf"/\S*|{_OBJECT}", f"{_PATH_RULE}, or an object as KIND/NAMESPACE/NAME"))]
-KindName = Annotated[
-    str, AfterValidator(_matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as PodMonitor.monitoring.coreos.com"))
-]
-NfsFolder = Annotated[str, AfterValidator(_matches(r"\S+:/.*", "should be SERVER:/PATH"))]
-PodFolder = Annotated[str, AfterValidator(_matches(r"[-a-z0-9]+/[-.a-z0-9]+:/.*", "should be NAMESPACE/WORKLOAD:/PATH"))]
+ObjectName = Annotated[str, _matches(_OBJECT, "should be KIND/NAMESPACE/NAME, or KIND/NAME for an object without a namespace")]
+FolderOrObject = Annotated[str, _matches(rf"/\S*|{_OBJECT}", f"{_PATH_RULE}, or an object as KIND/NAMESPACE/NAME")]
+KindName = Annotated[str, _matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as PodMonitor.monitoring.coreos.com")]
+NfsFolder = Annotated[str, _matches(r"\S+:/.*", "should be SERVER:/PATH")]
+PodFolder = Annotated[str, _matches(r"[-a-z0-9]+/[-.a-z0-9]+:/.*", "should be NAMESPACE/WORKLOAD:/PATH")]
 
 
 class LeaveBehindEntry(Entry):
@@ -295,7 +276,7 @@ class LeaveBehindEntry(Entry):
 
     claims: list[NamespacedName] = Field(default_factory=list, description="PersistentVolumeClaims, each as NAMESPACE/NAME.")
     volumes: list[Text] = Field(default_factory=list, description="PersistentVolumes that have no claim.")
-    host_paths: list[Annotated[str, AfterValidator(_matches(r"/.*", _PATH_RULE))]] = Field(
+    host_paths: list[Annotated[str, _matches(r"/.*", _PATH_RULE)]] = Field(
         default_factory=list, description="Folders and files that Pods mount with `hostPath`."
     )
     nfs: list[NfsFolder] = Field(default_factory=list, description="Folders that a machine serves with NFS, each as SERVER:/PATH.")
@@ -304,9 +285,7 @@ class LeaveBehindEntry(Entry):
     pod_files: list[PodFolder] = Field(default_factory=list, description="Files that may end with their Pod, each as NAMESPACE/WORKLOAD:/PATH.")
 
 
-ImageName = Annotated[
-    str, AfterValidator(_matches(r"[a-zA-Z0-9][-\w./:@]*", "should be an image, such as registry.example/library/python:3.13-slim"))
-]
+ImageName = Annotated[str, _matches(r"[a-zA-Z0-9][-\w./:@]*", "should be an image, such as registry.example/library/python:3.13-slim")]
 
 
 class HelperImagesEntry(Entry):
@@ -403,12 +382,12 @@ class SelectorEntry(Entry):
 
     namespace: Name
     labels: dict[Text, Text] = Field(default_factory=dict, description="Labels that a workload or its Pods have, all of them.")
-    names: list[Annotated[str, AfterValidator(_matches(r"([A-Za-z][A-Za-z0-9.-]*/)?[^/\s]+", "should be NAME or KIND/NAME"))]] = Field(
+    names: list[Annotated[str, _matches(r"([A-Za-z][A-Za-z0-9.-]*/)?[^/\s]+", "should be NAME or KIND/NAME")]] = Field(
         default_factory=list, description="Workloads as NAME, or objects of any kind as KIND/NAME."
     )
 
 
-VolumeName = Annotated[str, AfterValidator(_matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/CLAIM, or the /FOLDER of a node"))]
+VolumeName = Annotated[str, _matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/CLAIM, or the /FOLDER of a node")]
 Way = Literal["rebind", "remount", "copy", "disk"]
 
 
@@ -417,16 +396,17 @@ class VolumeEntry(Entry):
 
     way: Way | None = Field(None, description="`rebind` for Ceph, `remount` for a share, `disk` for a data disk, or `copy`. Default: by the method.")
     storage_class: Text | None = Field(None, description="The StorageClass of its copy on Talos. Default: the same name, else the default class.")
-    size: Annotated[str, AfterValidator(_matches(r"[1-9]\d*(Mi|Gi|Ti|M|G|T)", "should be a size such as 20Gi"))] | None = Field(
+    size: Annotated[str, _matches(r"[1-9]\d*(Mi|Gi|Ti|M|G|T)", "should be a size such as 20Gi")] | None = Field(
         None, description="The size of its copy on Talos. Default: that of the claim, and 10Gi for the folder of a node."
     )
 
 
-def _as_volume(value: Any) -> Any:
-    return {"way": value} if isinstance(value, str) else value
+def _short_for(key: str, accepted: Any) -> BeforeValidator:
+    """Lets a single word stand for an entry with only this key."""
+    return BeforeValidator(lambda value: {key: value} if isinstance(value, str) else value, json_schema_input_type=accepted)
 
 
-DatabaseName = Annotated[str, AfterValidator(_matches(r"[a-z0-9.-]+(/[a-z0-9-]+)?", "should be WORKLOAD or WORKLOAD/CONTAINER"))]
+DatabaseName = Annotated[str, _matches(r"[a-z0-9.-]+(/[a-z0-9-]+)?", "should be WORKLOAD or WORKLOAD/CONTAINER")]
 DatabaseEngine = Literal["postgres", "mariadb", "none"]
 
 
@@ -435,7 +415,7 @@ class DatabaseEntry(Entry):
 
     engine: DatabaseEngine | None = Field(None, description="`mariadb` is also MySQL. `none`: it is no database. Default: by its image.")
     user: Text | None = Field(None, description="A user who may read all databases. Default: as the environment of the container says.")
-    password_variable: Annotated[str, AfterValidator(_matches(r"[A-Za-z_][A-Za-z0-9_]*", "should be the name of a variable"))] | None = Field(
+    password_variable: Annotated[str, _matches(r"[A-Za-z_][A-Za-z0-9_]*", "should be the name of a variable")] | None = Field(
         None, description="The variable of the container that has the password."
     )
     password_file: Path | None = Field(None, description="The file in the container that has the password.")
@@ -443,17 +423,13 @@ class DatabaseEntry(Entry):
     test_restore: bool = Field(default=True, description="Whether its dump is restored once as a test, before the downtime.")
 
 
-def _as_database(value: Any) -> Any:
-    return {"engine": value} if isinstance(value, str) else value
+DatabaseOrEngine = Annotated[DatabaseEntry, _short_for("engine", DatabaseEngine | DatabaseEntry)]
 
 
-DatabaseOrEngine = Annotated[DatabaseEntry, BeforeValidator(_as_database, json_schema_input_type=DatabaseEngine | DatabaseEntry)]
-
-
-OperatorKind = Annotated[str, AfterValidator(_matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as Dragonfly.dragonflydb.io"))]
+OperatorKind = Annotated[str, _matches(r"[A-Z][A-Za-z0-9]*\.[a-z0-9.-]+", "should be KIND.GROUP, such as Dragonfly.dragonflydb.io")]
 FieldPath = Annotated[
     str,
-    AfterValidator(_matches(r"(spec|metadata\.(labels|annotations))\.\S+", "should be a field such as spec.replicas; write a dot in a key as \\.")),
+    _matches(r"(spec|metadata\.(labels|annotations))\.\S+", "should be a field such as spec.replicas; write a dot in a key as \\."),
 ]
 
 
@@ -496,7 +472,7 @@ class AppEntry(Entry):
         default_factory=list,
         description="What the app does not need on Talos: folders of K3s' nodes (`hostPath`), and objects as KIND/NAMESPACE/NAME.",
     )
-    volumes: dict[VolumeName, Annotated[VolumeEntry, BeforeValidator(_as_volume, json_schema_input_type=Way | VolumeEntry)]] = Field(
+    volumes: dict[VolumeName, Annotated[VolumeEntry, _short_for("way", Way | VolumeEntry)]] = Field(
         default_factory=dict, description="Settings for single volumes, by NAMESPACE/CLAIM or by the folder that a Pod mounts with `hostPath`."
     )
     keep_replaced_in: Name | None = Field(

@@ -17,16 +17,14 @@ FILES: dict[str, type[Entry]] = {"migration": MigrationFile, "apps": AppsFile, "
 def schema() -> dict[str, Any]:
     """One schema for all three kinds of file. An editor selects the matching part by the keys of the file."""
     every: dict[str, Any] = {}
-    shapes = []
     for name, model in FILES.items():
         made = model.model_json_schema(by_alias=True, ref_template="#/$defs/{model}")
         every.update(made.pop("$defs", {}))
         every[name] = made
-        shapes.append({"$ref": f"#/$defs/{name}"})
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "portkey-migrate plan",
-        "anyOf": shapes,
+        "anyOf": [{"$ref": f"#/$defs/{name}"} for name in FILES],
         "$defs": dict(sorted(every.items())),
     }
 

@@ -125,9 +125,8 @@ class _Loader:
         if entry is not None or plan_names.mapping(migration_document.value, "all-at-once"):  # also if it has a fault, which is reported already
             self.strategy = AllAtOnce(entry.outage, entry.exports, entry.window) if entry is not None else AllAtOnce(0.0, "")
         made_phases = [self._phase(n, name, doc, file, order) for n, (name, doc, file) in enumerate(files)]
-        made_apps = self._apps(apps, apps_document, order)
-        for kind in ("app", "node"):
-            made = set(made_apps) if kind == "app" else set(migration.nodes if migration else ())
+        made_apps = {name: self._app(name, app, apps.defaults, apps_document, order) for name, app in apps.apps.items()} if apps else {}
+        for kind, made in (("app", set(made_apps)), ("node", set(migration.nodes if migration else ()))):
             order.invalid |= {f"{kind}/{name}" for name in order.known[kind] if name not in made}
         if any(doc.value is None or file is None for _, doc, file in files):
             order.invalid |= {f"{kind}/{name}" for kind in plan_names.KINDS if kind != "phase" for name in order.known[kind]}
@@ -180,11 +179,9 @@ class _Loader:
         file = f"phases/{path.name}"
         try:
             data = document.first_bytes(path)
-        except FileNotFoundError:
-            self.faults.append(Fault(file, 1, 1, "", "file is missing"))
-            return Document(file)
         except OSError as error:
-            self.faults.append(Fault(file, 1, 1, "", f"cannot be read: {error.strerror}"))
+            what = "file is missing" if isinstance(error, FileNotFoundError) else f"cannot be read: {error.strerror}"
+            self.faults.append(Fault(file, 1, 1, "", what))
             return Document(file)
         self.hash.update(f"{path.name}\0{len(data)}\0".encode())
         self.hash.update(data)
@@ -213,11 +210,6 @@ class _Loader:
             self.faults.append(doc.fault(loc, f"unknown {noun}{did_you_mean(name, known)} ({noun}s: {', '.join(known)})", repr(name)))
 
     # ---- apps ----
-
-    def _apps(self, file: AppsFile | None, doc: Document, order: Order) -> dict[str, App]:
-        if file is None:
-            return {}
-        return {name: self._app(name, entry, file.defaults, doc, order) for name, entry in file.apps.items()}
 
     def _app(self, name: str, entry: AppEntry, defaults: Defaults, doc: Document, order: Order) -> App:
         loc = ("apps", name)
@@ -266,15 +258,10 @@ class _Loader:
     def _phase(self, number: int, name: str, doc: Document, file: PhaseFile | None, order: Order) -> Phase | None:
         if file is None:
             return None
-        rows = [
-            tuple(
-                item
-                for m, entry in enumerate(row)
-                if (item := self._item(PlannedItem(number, n, name, "", doc, ("do", n, m)), entry, order)) is not None
-            )
-            for n, row in enumerate(file.do)
-        ]
+        rows = []
         for n, row in enumerate(file.do):
+            items = (self._item(PlannedItem(number, n, name, "", doc, ("do", n, m)), entry, order) for m, entry in enumerate(row))
+            rows.append(tuple(filter(None, items)))
             if not row and isinstance(doc.value["do"][n], list):
                 self.faults.append(doc.fault(("do", n), "empty list; add an item or remove the list"))
         done_when = tuple(aliases.CHECKS.get(check, check) for check in file.done_when)
@@ -324,7 +311,7 @@ class _Loader:
             why = f"a phase can take an app only to {', '.join(gates)}; in other states the app is down or its move is not complete"
             self.faults.append(doc.fault((*loc, "to"), why, repr(to)))
             return None
-        order.add(subject, PlannedItem(place.phase, place.row, place.phase_name, to, doc, (*loc, kind)), self.faults)
+        order.add(subject, replace(place, to=to, loc=(*loc, kind)), self.faults)
         return PhaseItem(subject, to, _where(doc, (*loc, kind)))
 
     def _is_left(self, entry: ItemEntry, doc: Document, loc: Loc) -> bool:

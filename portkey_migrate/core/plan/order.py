@@ -82,13 +82,12 @@ class Order:
         earlier = self.items.setdefault(subject, [])
         if earlier and earlier[-1].phase != item.phase:
             faults.append(item.document.fault(item.loc, f"{subject} is already in phase {earlier[-1].phase_name}", repr(subject)))
-            return
-        if earlier and (
+        elif earlier and (
             subject.partition("/")[0] not in ("app", "node") or self._state_index(subject, item.to) <= self._state_index(subject, earlier[-1].to)
         ):
             faults.append(item.document.fault(item.loc, f"this phase already takes {subject} to {earlier[-1].to}", repr(subject)))
-            return
-        earlier.append(item)
+        else:
+            earlier.append(item)
 
     def _state_index(self, subject: str, state: str) -> int:
         states = self.states_of(subject)

@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterator
 from ipaddress import ip_interface
 from typing import NamedTuple
 
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
+from portkey_migrate.core.text import count
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
 #: With this name, a phase accepts what the check of the same name finds in its order.
@@ -72,12 +74,8 @@ def _each_cluster_has_its_own_vip(plan: Plan) -> Iterator[Found]:
 
 def _settings_fit_talos(plan: Plan) -> Iterator[Found]:
     """`talosctl validate` accepts these mistakes, so they would show on a machine that has left K3s."""
-    places: dict[str, str] = {}  # by problem: the first node that has it
-    for node in plan.nodes.values():
-        for problem in plan_problems(plan, node):
-            places.setdefault(problem, node.where)
-    for problem, where in places.items():
-        yield where, "", problem
+    for problem, nodes in grouped((problem, node) for node in plan.nodes.values() for problem in plan_problems(plan, node)).items():
+        yield nodes[0].where, "", problem
 
 
 def _talos_keeps_volumes_mounted(plan: Plan) -> Iterator[Found]:
@@ -108,7 +106,7 @@ def _etcd_outlives_a_member(plan: Plan) -> Iterator[Found]:
         if moved:
             for side, left in (("source", k3s if k3s != servers else set()), ("target", talos)):
                 if left and len(left) < _SURVIVES_ONE_LOSS:
-                    members = f"{len(left)} member{'s' if len(left) > 1 else ''} ({', '.join(sorted(left))})"
+                    members = f"{count(len(left), 'member')} ({', '.join(sorted(left))})"
                     message = f"after {phase.name}, etcd of the {side} has {members} and does not survive the loss of a member"
                     yield nodes[-1].where, phase.name, message
 

@@ -6,6 +6,8 @@ import typing
 from types import UnionType
 from typing import Annotated, Any, TypeVar, Union
 
+from pydantic import ValidationError
+
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.plan.document import KEY, Document, Loc, Undecided
 from portkey_migrate.core.plan.entries import Entry, RemovedItem
@@ -37,9 +39,10 @@ def validate(model: type[M], document: Document, faults: list[Fault]) -> M | Non
         return None
     removed: set[tuple[str | int, ...]] = set()
     for _ in range(_MAX_ROUNDS):
-        made, errors = model.parse(value)
-        if made is not None:
-            return made
+        try:
+            return model.model_validate(value)
+        except ValidationError as error:
+            errors = error.errors(include_url=False)
         # A required key that is missing only because it was removed here has been reported already.
         unreported = (one for one in errors if not isinstance(one["input"], Undecided) and (one["type"] != "missing" or one["loc"] not in removed))
         faults += [_fault(model, document, one) for one in unreported]
@@ -87,9 +90,8 @@ def _without(value: Any, places: list[tuple[str | int, ...]]) -> Any:
     }
 
 
-def _allowed_keys(model: Any, loc: Loc) -> list[str]:
+def _allowed_keys(kind: Any, loc: Loc) -> list[str]:
     """The keys that the mapping at a place can have."""
-    kind = _unwrapped(model)
     for part in loc:
         kind = _unwrapped(kind)
         if isinstance(kind, type) and issubclass(kind, Entry):

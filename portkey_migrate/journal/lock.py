@@ -40,20 +40,15 @@ def locked_error(state: Path, row: Holder | None) -> Locked:
     """The error that names the holder. `row`: the holder in the journal, which also says what they do, but may be the previous one."""
     holder = None
     for _ in range(_TRIES):
-        holder = _read_holder(state)
-        if holder is not None:
+        if holder := _read_holder(state):
             break
         os.sched_yield()  # the holder writes its name some microseconds after it takes the lock
     if holder is None or (row is not None and (row.pid, row.since) == (holder.pid, holder.since)):
         holder = row
-    if holder is None:
-        return Locked("another operator is moving this cluster", why="their name cannot be read yet", hint="migrate status")
-    return Locked(
-        "another operator is moving this cluster",
-        why=f"{holder.who}@{holder.host} (pid {holder.pid}) since {holder.since:%Y-%m-%d %H:%M:%S} UTC{': ' if holder.doing else ''}{holder.doing}",
-        hint="migrate status",
-        holder=holder,
-    )
+    why = "their name cannot be read yet"
+    if holder is not None:
+        why = f"{holder.who}@{holder.host} (pid {holder.pid}) since {holder.since:%Y-%m-%d %H:%M:%S} UTC{': ' if holder.doing else ''}{holder.doing}"
+    return Locked("another operator is moving this cluster", why=why, hint="migrate status", holder=holder)
 
 
 @contextmanager

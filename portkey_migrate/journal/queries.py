@@ -12,6 +12,7 @@ from typing import Any, TypeVar, cast
 
 from sqlalchemy import Connection, Executable, Select
 
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.journal import file, formats, statements
@@ -119,11 +120,8 @@ class Queries:
         """
 
         def query(db: Connection) -> Mapping[tuple[int, Ref], tuple[str, ...]]:
-            uids: dict[tuple[int, Ref], tuple[str, ...]] = {}
-            for n, ref, uid in db.execute(statements.CREATED_UIDS, {"its_transition": transition}).all():
-                key = (n, Ref(*json.loads(ref)))
-                uids[key] = (*uids.get(key, ()), uid)
-            return uids
+            made = db.execute(statements.CREATED_UIDS, {"its_transition": transition}).all()
+            return {key: tuple(uids) for key, uids in grouped(((n, Ref(*json.loads(ref))), uid) for n, ref, uid in made).items()}
 
         return self._answer((statements.CREATED_UIDS, transition), query)
 

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.core.errors import Holder, MigrateError
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH_TASK, NOWHERE, ROLLING, method_text
 from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import file, formats, lock, trust
@@ -27,11 +28,10 @@ from portkey_migrate.journal.trials import RecordedTrial, latest_trials
 
 @dataclass(frozen=True)
 class Move:
-    """One transition with its rows, in order, and the results of its entry checks."""
+    """One transition with its rows, in order."""
 
     transition: Transition
     rows: Sequence[Row] = ()
-    check_records: Sequence[CheckRecord] = ()
 
 
 @dataclass(frozen=True)
@@ -258,8 +258,7 @@ def _page(db: sqlite3.Connection, moving: Sequence[Transition], page: int) -> li
 
 
 def _whole(db: sqlite3.Connection, move: Transition) -> Move:
-    rows = select(db, Row, 'WHERE "transition" = ? ORDER BY n', (move.id,))
-    return Move(move, rows, select(db, CheckRecord, 'WHERE "transition" = ? ORDER BY id', (move.id,)))
+    return Move(move, select(db, Row, 'WHERE "transition" = ? ORDER BY n', (move.id,)))
 
 
 #: For a parameter that is a JSON list of subjects. One query for all of them is faster than one for each.
@@ -303,9 +302,7 @@ def history(state: Path, subject: str | None = None, since: datetime | None = No
         moves = select(db, Transition, "WHERE (:subject IS NULL OR subject = :subject) AND (:since IS NULL OR begun >= :since) ORDER BY id", limits)
         entries = [HistoryEntry(move.begun, move.subject, _whole(db, move)) for move in moves]
         without_move = 'WHERE "transition" IS NULL AND (:subject IS NULL OR subject = :subject) AND (:since IS NULL OR at >= :since) ORDER BY id'
-        refusals: dict[tuple[datetime, str], list[CheckRecord]] = {}
-        for record in select(db, CheckRecord, without_move, limits):
-            refusals.setdefault((record.at, record.subject), []).append(record)
+        refusals = grouped(((record.at, record.subject), record) for record in select(db, CheckRecord, without_move, limits))
         entries += [HistoryEntry(at, subject_id, None, check_records) for (at, subject_id), check_records in refusals.items()]
     return sorted(entries, key=lambda entry: entry.at)
 

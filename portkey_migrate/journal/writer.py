@@ -102,9 +102,7 @@ class Journal(Queries):
             file.refuse_network(state)
             if state.exists():
                 file.refuse_unwritable(state)
-            if path.exists():
-                # Before the lock file is written: an unusable journal and its folder must not be changed.
-                trust.refuse_unknown(path, file.read_metadata(path, world))
+            if cls.exists(state, world):  # before the lock file is written: an unusable journal and its folder must not be changed
                 file.refuse_unwritable(path)
             state_files.make_folder(state)
             holder = Holder(ids.who(), ids.host(), ids.pid(), clock.now())

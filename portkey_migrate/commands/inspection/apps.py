@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
@@ -12,6 +11,7 @@ from portkey_migrate.apps.assignment.selection import Selecting
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.network.routes import Backend, rules_of
 from portkey_migrate.apps.nodes.devices import has_portable_device
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import hide
@@ -38,14 +38,6 @@ class Claim:
 
 
 @dataclass(frozen=True)
-class FoundHost:
-    """A host name."""
-
-    name: str
-    path: str | None  # answers with 2xx while the app works, by its readiness probe. None: it does not speak HTTP
-
-
-@dataclass(frozen=True)
 class FoundApp:
     """Workloads that move together."""
 
@@ -54,7 +46,7 @@ class FoundApp:
     select: tuple[Selector, ...]  # for the plan; (): its name selects exactly these workloads
     claims: tuple[Claim, ...]
     folders: tuple[str, ...]  # of its nodes, without those for devices
-    hosts: tuple[FoundHost, ...]
+    hosts: Mapping[str, str | None]  # each with the path that answers while the app works, by its readiness probe. None: it does not speak HTTP
     calls: tuple[str, ...]  # other apps
     nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
     addresses: tuple[str, ...]  # of its Services of type LoadBalancer
@@ -73,11 +65,9 @@ class FoundApp:
 
 def describe_apps(assignment: Assignment, mounts: Sequence[Mount], gitops: str) -> list[FoundApp]:
     """All apps of an assignment, by name. `gitops`: the product on K3s."""
-    selecting, mounts_by_app = Selecting(assignment.index, assignment.platform, gitops), defaultdict[str, list[Mount]](list)
-    for mount in mounts:
-        for name in mount.apps:
-            mounts_by_app[name].append(mount)
-    return [_describe(app, assignment, mounts_by_app[name], selecting) for name, app in assignment.apps.items()]
+    selecting = Selecting(assignment.index, assignment.platform, gitops)
+    mounts_by_app = grouped((name, mount) for mount in mounts for name in mount.apps)
+    return [_describe(app, assignment, mounts_by_app.get(name, ()), selecting) for name, app in assignment.apps.items()]
 
 
 def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting) -> FoundApp:
@@ -90,7 +80,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         select=selecting.selectors_for(app.name, app.workloads),
         claims=tuple(_claims(app, assignment, mounts)),
         folders=tuple(mount.name for mount in mounts if mount.key == "hostPath"),
-        hosts=tuple(_hosts(app, assignment)),
+        hosts=dict(_hosts(app, assignment)),
         calls=tuple(sorted({name for apps in called if app.name not in apps for name in apps})),
         nodes=_nodes(app, assignment),
         addresses=tuple(dict.fromkeys(addresses)),
@@ -109,12 +99,12 @@ def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount]) -
             yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, backed_up, mount.way)
 
 
-def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[FoundHost]:
+def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[tuple[str, str | None]]:
     """The host names that lead to the app. The shortest path of a host says which Service answers there."""
     rules = [rule for route in app.routes for rule in rules_of(route, assignment.objects)]
     first = {rule.host: rule for rule in sorted(rules, key=lambda rule: (not rule.backends, len(rule.path)), reverse=True)}
     for host in dict.fromkeys(rule.host for rule in rules):
-        yield FoundHost(host, _probed_path(app, assignment, first[host].backends[0]) if first[host].backends else "/")
+        yield host, _probed_path(app, assignment, first[host].backends[0]) if first[host].backends else "/"
 
 
 def _probed_path(app: AssignedApp, assignment: Assignment, backend: Backend) -> str | None:

@@ -40,6 +40,6 @@ def needed_commits(home: Home) -> Iterator[Commit]:
     backups = (key for app in home.assignment.apps.values() for key in app.of_kind("ReplicationSource") if uses_restic(objects[key]))
     if few := sorted({f"{key.namespace}/{key.name}" for key in backups if not keeps_enough(objects[key], _ANY_DAY).passes}):
         yield Commit(f"let these ReplicationSources retain {KEEPS} backups: {', '.join(few)}", "source-renders-retain", "retain-is-rendered")
-    on_talos = {found["metadata"]["name"]: found for found in home.target.all("Application")} if home.target is not None else {}
+    on_talos = {found["metadata"]["name"]: found for found in home.on_talos.all("Application")}
     if restoring := [name for name, found in applications.items() if in_git(on_talos.get(name, found), "ReplicationDestination")]:
         yield Commit(f"take the ReplicationDestinations out of these Applications, or Talos restores old backups: {', '.join(restoring)}")

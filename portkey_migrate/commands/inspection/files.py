@@ -150,7 +150,7 @@ def _new_cluster(home: Home) -> Iterator[str]:
 
 
 def _existing_cluster(home: Home) -> Iterator[str]:
-    systems = (str(value_at(node, "status.nodeInfo.osImage")) for node in (home.target.all("Node") if home.target is not None else ()))
+    systems = (str(value_at(node, "status.nodeInfo.osImage")) for node in home.on_talos.all("Node"))
     version = next((system.removeprefix("Talos (").rstrip(")") for system in systems if system.startswith("Talos (")), PROPOSED_TALOS)
     if any(folder for app in home.apps for folder in large_folders(home, app)):
         yield entry("talos", version, "talosctl needs this minor version to mount a disk")
@@ -235,7 +235,7 @@ def _devices(home: Home, app: FoundApp) -> Iterator[str]:
 
 
 def _http(app: FoundApp) -> str | dict[str, str | None]:
-    paths = {host.name.partition(".")[0]: host.path for host in app.hosts if ANY_HOST not in host.name}
+    paths = {host.partition(".")[0]: path for host, path in app.hosts.items() if ANY_HOST not in host}
     if len(set(paths.values())) == 1 and (only := next(iter(paths.values()))):
         return only
     return {name: path for name, path in paths.items() if path != "/" and not is_secret_key(name)} or "/"
@@ -302,6 +302,4 @@ def _documents(comment: str, documents: Sequence[dict[str, Any]]) -> str:
 
 
 def _text(lines: Sequence[str]) -> str:
-    while lines and not lines[-1]:
-        lines = lines[:-1]
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines).rstrip("\n") + "\n"

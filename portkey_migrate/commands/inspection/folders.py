@@ -59,7 +59,7 @@ def large_folders(home: Home, app: FoundApp) -> Iterator[str]:
 
 def refusals(home: Home) -> Iterator[str]:
     """One sentence for each app that is refused for its workloads or its folders, and one for those that Git keeps on nodes of K3s."""
-    nodes = {node["metadata"]["name"] for node in home.target.all("Node")} if home.target is not None else set()
+    nodes = {node["metadata"]["name"] for node in home.on_talos.all("Node")}
     from_git = (app for app in home.assignment.apps.values() if nodes and app.comes_from_git)
     if pinned := [app.name for app in from_git if any(names and not names & nodes for names in map(named_nodes, pod_specs(home.assignment, app)))]:
         yield f"Git names a node that Talos lacks for {listed(pinned)}. In Git, remove that selector, or allow both nodes with a node affinity."

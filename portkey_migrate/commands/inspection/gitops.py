@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, in_git, is_automated
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.gitops.folder import FOR_GIT, FolderRequest
@@ -30,8 +30,8 @@ def tasks_after_apps(home: Home) -> Iterator[Item]:
 
 def _folder(home: Home) -> dict[str, str] | None:
     """The files of Talos' folder in Git. None: it needs no folder."""
-    on_talos = home.target.cluster if home.target is not None else ClusterObjects.from_manifests(())
-    request = FolderRequest(home.assignment, on_talos, PlatformNames(), {app.name for app in home.apps if app.installed}, tasks=planned_tasks(home))
+    installed = {app.name for app in home.apps if app.installed}
+    request = FolderRequest(home.assignment, home.on_talos.cluster, PlatformNames(), installed, tasks=planned_tasks(home))
     try:
         folder = GITOPS_ENGINES[home.products[1].gitops]("target").folder(request)
     except Blocked:  # the remedy is a key of the plan, and `migrate git` names it
@@ -46,12 +46,12 @@ def tasks_before_apps(home: Home) -> Iterator[Item]:
         return
     if target.gitops == ARGOCD and (applications := applications_of_apps(home.assignment, {app.name for app in home.apps if app.installed})):
         yield Item({"task": COPY_APPLICATIONS}, "Argo CD on Talos syncs none of them before `migrate` moves it")
-        copies = (key for key in applications if home.target is None or key not in home.target.cluster)
+        copies = (key for key in applications if key not in home.on_talos.cluster)
         if restoring := ", ".join(key.name for key in copies if in_git(home.assignment.objects[key], "ReplicationDestination")):
             question = f"Do these Applications on Talos follow a revision in Git that has no ReplicationDestination: {restoring}?"
             yield Item({"task": "talos-restores-no-backup", "ask": question}, "else Argo CD would restore old backups, and the moves are refused")
     names = {name for app in home.assignment.apps.values() for name in (app.name, *(key.name for key in app.deployed_by))} - {"flux-system"}
-    there = home.target.all("Kustomization", "Application") if home.target is not None else ()
+    there = home.on_talos.all("Kustomization", "Application")
     active = sorted(one["metadata"]["name"] for one in there if one["metadata"]["name"] in names and _is_active(one))
     if active:
         question = f"GitOps on Talos already deploys {', '.join(active)}. Have you suspended them there, in Git?"

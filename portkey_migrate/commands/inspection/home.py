@@ -85,6 +85,11 @@ class Home:
     files_in_git: Callable[[str], Mapping[str, str | None]] = lambda _: {}  # below a folder of the checkout; None: it is no readable text
 
     @cached_property
+    def on_talos(self) -> Contents:
+        """Like `target`, but empty if Talos does not exist yet."""
+        return self.target or Contents({})
+
+    @cached_property
     def assignment(self) -> Assignment:
         return propose(self.source.cluster)
 
@@ -110,14 +115,13 @@ class Home:
         search = search_for(self.assignment, self.apps, self.proposals, machines)
         if machines:
             return at_once(search) if self.all_at_once else with_other_names(search)
-        there = [node["metadata"]["name"] for node in self.target.all("Node")] if self.target is not None else []
+        there = [node["metadata"]["name"] for node in self.on_talos.all("Node")]
         return search.without_counting()._replace(node_names={node: there for node in nodes_named_by_apps(search.needs) if node not in there})
 
     @cached_property
     def products(self) -> tuple[Products, Products]:
         """Of the source and of the target. What a new cluster lacks is installed as on K3s."""
-        source = recognize(self.source)
-        found = recognize(self.target) if self.target is not None else Products(NONE, NONE, "")
+        source, found = recognize(self.source), recognize(self.on_talos)
         gitops, ingress = (there if there != NONE else here for here, there in zip(source[:2], found[:2], strict=True))
         return source, Products(gitops, ingress, found.volumes or self._storage_for_talos(source.volumes))
 
@@ -155,14 +159,14 @@ class Home:
     @cached_property
     def missing(self) -> list[str]:
         """Components that run on K3s and not on Talos."""
-        there = components(self.target) if self.target is not None else []
+        there = components(self.on_talos)
         useless = ["nfs-subdir-external-provisioner"] if self._nfs_ends_with_k3s else []
         return [name for name in components(self.source) if name not in (*there, *useless)]
 
     @cached_property
     def generated_secrets(self) -> list[str]:
         """The namespaces in which a Job generates passwords that Talos lacks. A Job can be deleted when it ends, but its account stays."""
-        index, on_talos = self.assignment.index, self.target.cluster if self.target is not None else ()
+        index, on_talos = self.assignment.index, self.on_talos.cluster
         generators = (key for key in index.of_kind("Job", "CronJob", "ServiceAccount") if key.name.startswith(PlatformNames.secret_generators))
         namespaces = {*PlatformNames.global_secrets, *(key.namespace for key in generators)} - {"kube-system"}  # that has the Secrets of K3s itself
         secrets = (key for key in index.of_kind("Secret") if key not in on_talos and not _is_of_its_cluster(index.objects[key]))
@@ -170,13 +174,11 @@ class Home:
 
     def talos_serves(self, group: str) -> bool:
         """Whether Talos has the custom resources of an API group already."""
-        definitions = self.target.all("CustomResourceDefinition") if self.target is not None else ()
-        return any(definition["metadata"]["name"].partition(".")[2] == group for definition in definitions)
+        return any(definition["metadata"]["name"].partition(".")[2] == group for definition in self.on_talos.all("CustomResourceDefinition"))
 
     def addresses(self, side: str) -> list[str]:
         """The addresses of the ingress."""
-        contents = self.source if side == "source" else self.target
-        services = contents.all("Service") if contents is not None else ()
+        services = (self.source if side == "source" else self.on_talos).all("Service")
         product = self.products[side == "target"].ingress
         found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
         return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
@@ -235,7 +237,7 @@ def summary(home: Home) -> dict[str, Any]:
         "apps": {
             app.name: {
                 "volumes": {f"{one.namespace}/{one.name}": f"{one.size} on {one.storage}" for one in app.claims},
-                "hosts": sorted(host.name for host in app.hosts),
+                "hosts": sorted(app.hosts),
                 "workloads": sorted(f"{one.kind} {one.name}" for one in app.workloads),
                 "folders": list(app.folders),
             }

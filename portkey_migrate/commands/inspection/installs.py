@@ -35,7 +35,7 @@ _LABELLED = r"--for=jsonpath={.metadata.labels.pod-security\.kubernetes\.io/enfo
 #: Flux removes the labels of the manager `kubectl` from a namespace that Git has too (facts/flux#drift).
 _OWN_MANAGER = "--field-manager=portkey-migrate"
 _ISSUED = {"cert-manager.io/issuer-name", "cert-manager.io/certificate-name"}
-_KUBECTL = ("kubectl", "--context", "{target}")
+KUBECTL = ("kubectl", "--context", "{target}")
 
 #: About a file that the next command applies.
 ADDRESSES = "Does {file} contain only addresses that nothing else in your network uses, and that your router gives to no device?"
@@ -58,7 +58,7 @@ def wanted(home: Home) -> list[Component]:
         names |= {"snapshot-controller", "volsync"} if home.source.all("ReplicationSource") else set()
     else:  # it can have another ingress controller or another storage
         names -= {"ingress-nginx", "traefik"} if home.addresses("target") else set()
-    if home.converts_machines or (home.target is not None and gives_addresses(home.target)):
+    if home.converts_machines or gives_addresses(home.on_talos):
         names.discard("metallb")  # Cilium, or what Talos has already, gives the addresses
     else:
         names.add("metallb")
@@ -70,7 +70,7 @@ def releases(home: Home) -> list[Release]:
     found: dict[tuple[str, str], Release] = {}
     for release in (release for component in wanted(home) for release in releases_of(component, home)):
         found.setdefault((release.namespace, release.name), release)
-    on_talos = {key.name for key in home.target.cluster if key.kind in BUILT_IN} if home.target is not None else set()
+    on_talos = {key.name for key in home.on_talos.cluster if key.kind in BUILT_IN}
     additions = (release for release in _of_components_on_talos(home) if release.chart.startswith(("cert-manager-", "trust-manager")))
     missing = (release for release in additions if on_talos.isdisjoint(key.name for key in release.workloads))
     every = [*found.values(), *missing, *rook.for_talos(home).releases, *monitoring.for_talos(home).values()]
@@ -85,7 +85,7 @@ def others(home: Home) -> list[OtherComponent]:
 
 def _of_components_on_talos(home: Home) -> list[Release]:
     """The releases on K3s of the components that Talos has already. It can still lack one of them, such as a DNS webhook of cert-manager."""
-    names = components(home.target) if home.target is not None else []
+    names = components(home.on_talos)
     return [release for component in COMPONENTS if component.name in names for release in releases_of(component, home) if release.origin]
 
 
@@ -214,8 +214,8 @@ def _allow_host_access(home: Home, other: OtherComponent | None = None) -> Itera
     if names := [f"namespace/{name}" for name in privileged_namespaces(home, other)]:
         yield Item(
             {"task": f"allow-host-for-{other.name}" if other else "allow-host-access",
-             "run": [*_KUBECTL, "apply", "--server-side", _OWN_MANAGER, "--filename", f"{{plan}}/{namespaces_file(other)}"],
-             "done": [*_KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]},
+             "run": [*KUBECTL, "apply", "--server-side", _OWN_MANAGER, "--filename", f"{{plan}}/{namespaces_file(other)}"],
+             "done": [*KUBECTL, "wait", _LABELLED, *names, "--timeout=5s"]},
             "Talos allows Pods to use their node only in a namespace with a label",
         )  # fmt: skip
 
@@ -248,25 +248,25 @@ def _copy_task(name: str, keys: list[ObjectKey], comment: str) -> list[Item]:
 
 def _install(release: Release, home: Home) -> dict[str, Any]:
     """The keys of the task that installs a release."""
-    component, in_namespace = release.component, [*_KUBECTL, f"--namespace={release.namespace}"]
+    component, in_namespace = release.component, [*KUBECTL, f"--namespace={release.namespace}"]
     if component.manifests and release.origin is None:
         apply = [
-            [*_KUBECTL, "apply", "--server-side", "--kustomize", folder.format(version=component.versions.proposed)] for folder in component.manifests
+            [*KUBECTL, "apply", "--server-side", "--kustomize", folder.format(version=component.versions.proposed)] for folder in component.manifests
         ]
         return {
             "run": apply,
-            "done": [*_KUBECTL, "wait", "--for=condition=Established", "crd/volumesnapshots.snapshot.storage.k8s.io", "--timeout=5s"],
+            "done": [*KUBECTL, "wait", "--for=condition=Established", "crd/volumesnapshots.snapshot.storage.k8s.io", "--timeout=5s"],
         }
     run: list[Any] = _helm(release, home)
     deployments = {key: f"deployment/{key.name}" for key in release.workloads if (key.kind, key.namespace) == ("Deployment", release.namespace)}
     clusters = [key for key in home.assignment.index.of_kind(rook.CLUSTER) if release.deployer and deployer_of(key, home) == release.deployer]
     # `done` must not succeed because of another component in the namespace: the installation would be skipped.
     if component.name == "metallb":
-        run = [[*run, "--wait"], [*_KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/addresses.yaml"]]
+        run = [[*run, "--wait"], [*KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/addresses.yaml"]]
         done = [*in_namespace, "get", "ipaddresspool/home", "l2advertisement/home"]
     elif clusters:
         connected = ["--for=jsonpath={.status.phase}=Connected", f"cephcluster/{clusters[0].name}"]
-        done = [*_KUBECTL, f"--namespace={clusters[0].namespace}", "wait", *connected, "--timeout=5s"]
+        done = [*KUBECTL, f"--namespace={clusters[0].namespace}", "wait", *connected, "--timeout=5s"]
     elif stopped := [name for key, name in deployments.items() if key in release.stopped]:
         run = [run, [*in_namespace, "scale", "--replicas=0", *stopped]]
         done = [*in_namespace, "wait", "--for=jsonpath={.spec.replicas}=0", *stopped, "--timeout=5s"]
@@ -277,7 +277,7 @@ def _install(release: Release, home: Home) -> dict[str, Any]:
     else:
         run, done = [*run, "--wait"], ["helm", "history", release.name, "--namespace", release.namespace, "--kube-context", "{target}"]
     if release.folder and component.definitions:
-        run = [[*_KUBECTL, "apply", "--server-side", "--filename", component.definitions.format(version=release.published_version)], run]
+        run = [[*KUBECTL, "apply", "--server-side", "--filename", component.definitions.format(version=release.published_version)], run]
     overrides = overrides_of(release, home)
     return {"run": run, **({"overrides": overrides} if overrides else {}), "done": done}
 
@@ -298,7 +298,7 @@ def _helm(release: Release, home: Home) -> list[str]:
 
 def _keys(home: Home, found: list[Release]) -> Iterator[Item]:
     """The tasks for Secrets in Git that are encrypted, with SOPS or as SealedSecrets."""
-    on_talos = {secret["metadata"]["name"] for secret in home.target.all("Secret")} if home.target is not None else set()
+    on_talos = {secret["metadata"]["name"] for secret in home.on_talos.all("Secret")}
     sealed = {secret["metadata"]["name"] for secret in home.source.all("Secret") if SEALED_SECRETS_KEY in labels_of(secret)} - on_talos
     if sealed or any(value_at(kustomization, "spec.decryption.secretRef") for kustomization in home.source.all("Kustomization")):
         yield Item({"task": GITOPS_KEYS}, "the keys that decrypt the Secrets in Git")

@@ -53,8 +53,8 @@ def _other_workloads(home: Home, planned: Sequence[Release]) -> Iterator[ObjectK
     assignment, installed = home.assignment, {release.component.name for release in planned}
     settled = {*_NOT_NEEDED, *installed, *(component.name for component in COMPONENTS if component.repository)}
     settled |= rook.CEPH_CLIENTS if any(rook.for_talos(home)) else set()
-    settled.update(components(home.target) if home.target is not None else ())
-    on_talos = {key.name for key in home.target.cluster} if home.target is not None else set()
+    settled.update(components(home.on_talos))
+    on_talos = {key.name for key in home.on_talos.cluster}
     deployers = {release.deployer for release in planned} | {deployer_of(key, home) for app in home.apps if app.installed for key in app.workloads}
     for key, product in assignment.platform.items():
         if assignment.places[key].apps or deployer_of(key, home) in deployers - {None} or (product not in PRODUCTS and key.name in on_talos):

@@ -21,7 +21,6 @@ from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
 TALOS_RUNS = "talos-runs"
 _APPS_IN_A_ROW = 4
 _SIDE_BY_SIDE = "The apps move one after the other, and soak side by side. The last row commits them."
-_KUBECTL = ("kubectl", "--context", "{target}")
 
 Row = Item | list[Item]
 
@@ -120,9 +119,9 @@ def _network(home: Home, first: str) -> Iterator[Row]:
         "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", VERSIONS["cilium"].proposed,
         "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
     ]  # fmt: skip
-    pool = [*_KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
+    pool = [*installs.KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
     yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})
-    done = [*_KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
+    done = [*installs.KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
     yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, "nodes become ready only with a network")
 
 

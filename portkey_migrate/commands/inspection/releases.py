@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import reduce
@@ -16,6 +15,8 @@ from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import COMPONENTS, ROOK_CLUSTER, Component, component_of
 from portkey_migrate.commands.inspection.running_versions import chart_for, running_version
+from portkey_migrate.core.cluster.workloads import OWNERS
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.helm import RELEASE, merged, texts_in
@@ -62,10 +63,8 @@ class Release:
 
 def releases_of(component: Component, home: Home) -> list[Release]:
     """The releases of a component on K3s. If none of them can be installed again, the chart of `COMPONENTS` with its defaults."""
-    groups = defaultdict[ObjectKey | None, list[ObjectKey]](list)
-    for key in home.assignment.platform:
-        if key.kind in ("Deployment", "DaemonSet", "StatefulSet") and component_of(home.assignment.objects[key]) == component.name:
-            groups[deployer_of(key, home)].append(key)
+    running = (key for key in home.assignment.platform if key.kind in OWNERS and component_of(home.assignment.objects[key]) == component.name)
+    groups = grouped((deployer_of(key, home), key) for key in running)
     found = [release for deployer, workloads in groups.items() if deployer for release in as_on_k3s(component, deployer, workloads, home)]
     found = [release for release in found if release.has_usual_chart or component.name not in GITOPS]
     found = [release for release in found if not _changes_ceph(release.deployer, home)]

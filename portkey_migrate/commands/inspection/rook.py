@@ -40,7 +40,7 @@ def for_talos(home: Home) -> Rook:
     """The release of the operator, and then that of each CephCluster. One chart of the owner can have both."""
     assignment, clusters = home.assignment, home.assignment.index.of_kind(CLUSTER)
     is_external = clusters and all(value_at(assignment.objects[key], "spec.external.enable") for key in clusters)
-    if not is_external or (home.target is not None and CEPH_CLIENTS.intersection(components(home.target))):
+    if not is_external or CEPH_CLIENTS.intersection(components(home.on_talos)):
         return Rook()
     operators = [key for key in assignment.platform if key.name == "rook-ceph-operator"]
     if not operators or not has_driver_secrets(home):

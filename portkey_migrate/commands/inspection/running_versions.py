@@ -9,12 +9,11 @@ from portkey_migrate.apps.assignment.platform_parts import image_name, main_imag
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import COMPONENTS, Component, component_of
+from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.talos_settings import KUBERNETES_OF_TALOS, minor
 from portkey_migrate.core.model.versions import OLDER_CHARTS, OLDEST_KUBERNETES_OF_CILIUM, PROPOSED_TALOS, VERSIONS, numbers
-
-_WORKLOADS = ("Deployment", "DaemonSet", "StatefulSet")
 
 
 def kubernetes_for_talos(home: Home) -> tuple[str, str]:
@@ -66,12 +65,12 @@ def downgrades(home: Home) -> Iterator[str]:
         on_talos, reason = _kubernetes_of(home.target), "`migrate` does not upgrade a cluster"
     if on_talos and minor(on_talos) < minor(on_k3s):
         yield f"Kubernetes goes back from {on_k3s} to {on_talos}, because {reason}. Talos can refuse or drop newer fields of your objects."
-    cilium = running_version(Component("cilium"), home.source.all(*_WORKLOADS))
+    cilium = running_version(Component("cilium"), home.source.all(*OWNERS))
     if home.converts_machines and numbers(cilium) > numbers(proposed := VERSIONS["cilium"].proposed):
         yield f"Cilium goes back from {cilium} to {proposed}, for which the files in talos/ are written. You can change it in install-cilium."
     if home.target is None:
         return
     for component in COMPONENTS:
-        on_k3s, on_talos = (running_version(component, cluster.all(*_WORKLOADS)) for cluster in (home.source, home.target))
+        on_k3s, on_talos = (running_version(component, cluster.all(*OWNERS)) for cluster in (home.source, home.target))
         if on_talos and numbers(on_talos) < numbers(on_k3s):
             yield f"{component.name} goes back from {on_k3s} to {on_talos}, which Talos has already. Upgrade it there before the apps move."

@@ -123,14 +123,14 @@ class Settings:
 
     def _is_missing(self, key: ObjectKey) -> bool:
         """Whether Talos neither has an object nor gets it with a chart."""
-        deployers, target = self._assignment.deployers, self._home.target
+        deployers, target = self._assignment.deployers, self._home.on_talos
         of_product = key.kind == "StorageClass" and _DRIVERS.get(key.name.removesuffix("-static")) in self._products
         # An Application can have other sources beside its chart.
         is_rendered = key.kind in _NEEDED or "helm.sh/chart" in labels_of(self._assignment.objects[key])
         of_chart = deployers.release_of(key) in self._deployers or (is_rendered and deployers.source_of(key) in self._deployers)
         if key.kind == "StorageClass" and self._is_served_by_rook(self._content(key)):
             of_chart = False  # the chart renders a class only with its pool
-        return not (of_product or of_chart or key.name == "kube-root-ca.crt" or (target is not None and key in target.cluster))
+        return not (of_product or of_chart or key.name == "kube-root-ca.crt" or key in target.cluster)
 
     def _can_copy(self, key: ObjectKey) -> bool:
         """Whether an object works on Talos as it is, and takes nothing from K3s."""
@@ -148,9 +148,9 @@ class Settings:
 
     def _has_storage_for(self, storage_class: dict[str, Any]) -> bool:
         """Whether Talos gets the driver of a class, and the class names no disks of K3s."""
-        driver, target = str(storage_class.get("provisioner")), self._home.target
+        driver, target = str(storage_class.get("provisioner")), self._home.on_talos
         is_served = any(part in driver and product in self._products for part, product in _DRIVERS.items())
-        is_served = is_served or (target is not None and any(other.get("provisioner") == driver for other in target.all("StorageClass")))
+        is_served = is_served or any(other.get("provisioner") == driver for other in target.all("StorageClass"))
         names_disks = any(value_at(storage_class, f"parameters.{name}") for name in ("nodePath", "diskSelector", "nodeSelector", "clusterID"))
         return self._is_served_by_rook(storage_class) or (is_served and not names_disks and not driver.endswith("no-provisioner"))
 

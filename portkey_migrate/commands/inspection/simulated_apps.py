@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.objects import CLAIM, Object, annotations_of, labels_of
+from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of
 from portkey_migrate.apps.network.routes import ANY_HOST, entry_points_of, rules_of, tls_of
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.storage.nfs import share_of
@@ -88,13 +88,6 @@ _OF_DEPLOYERS = ("kustomize.toolkit.fluxcd.io/", "helm.toolkit.fluxcd.io/", "arg
 _PROVISIONED = "pv.kubernetes.io/provisioned-by"
 
 
-def class_of(mount: Mount, volume: Object) -> str:
-    """The class of a claim in the lab; "" for a share that was made by hand. Whatever is copied is on the disk of a node."""
-    if mount.way == REMOUNT:
-        return NFS_CLASS if mount.storage == NFS and _PROVISIONED in annotations_of(volume) else ""
-    return CEPH_CLASS if mount.way == REBIND else LOCAL_CLASS
-
-
 class SimulatedObjects:
     """Makes the manifests for the lab. `mounts`: by name. `ingress`: the controller of the simulated K3s."""
 
@@ -105,7 +98,11 @@ class SimulatedObjects:
         return kind in _SPECS and (kind not in _OF_TRAEFIK or self._ingress == "traefik")
 
     def class_of(self, claim: ObjectKey) -> str:
-        return class_of(self._mounts[f"{claim.namespace}/{claim.name}"], volume_of(self._assignment, claim))
+        """The class of a claim in the lab; "" for a share that was made by hand. Whatever is copied is on the disk of a node."""
+        mount = self._mounts[f"{claim.namespace}/{claim.name}"]
+        if mount.way == REMOUNT:
+            return NFS_CLASS if mount.storage == NFS and _PROVISIONED in annotations_of(volume_of(self._assignment, claim)) else ""
+        return CEPH_CLASS if mount.way == REBIND else LOCAL_CLASS
 
     def manifest(self, key: ObjectKey, app: str) -> Manifest:
         """An object of a kind that the lab has."""
@@ -296,7 +293,7 @@ class SimulatedUse:
 
     def _hosts(self, found: FoundApp, app: AssignedApp) -> Iterator[dict[str, Any]]:
         """Users ask each host that speaks HTTP and leads to a running workload."""
-        paths = {host.name: host.path for host in found.hosts if host.path is not None and ANY_HOST not in host.name}
+        paths = {host: path for host, path in found.hosts.items() if path is not None and ANY_HOST not in host}
         for key in app.routes:
             route = self._assignment.objects[key]
             is_plain = key.kind == "IngressRoute" and "web" in (entry_points_of(route) or ["web"]) and not value_at(route, "spec.tls.secretName")
@@ -322,11 +319,6 @@ class SimulatedUse:
         for service in sorted({service for workload in self._running(app) for service in self._assignment.calls_of(workload)}):
             called = self._assignment.places[service].apps
             ports = value_at(self._assignment.objects[service], "spec.ports")
-            if (
-                ports
-                and len(called) == 1
-                and called[0] != app.name
-                and called[0] in simulated
-                and self._behind(service, self._assignment.apps[called[0]])
-            ):
+            is_of_another_app = len(called) == 1 and called[0] != app.name and called[0] in simulated
+            if ports and is_of_another_app and self._behind(service, self._assignment.apps[called[0]]):
                 yield {"app": called[0], "to": f"{service.name}.{service.namespace}.svc.cluster.local:{ports[0]['port']}"}

@@ -93,14 +93,14 @@ def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
 
 def _cluster(home: Home, side: str, apps: Mapping[str, Mapping[str, Any]], used: Collection[str]) -> dict[str, Any]:
     """`used`: the classes of the claims on K3s."""
-    contents, products = (home.source, home.products[0]) if side == "source" else (home.target, home.products[1])
+    contents, products = (home.source, home.products[0]) if side == "source" else (home.on_talos, home.products[1])
     classes = {*used, *([_CLASSES.get(products.volumes, LOCAL_CLASS)] if products.volumes else [])}
     addresses = "servicelb" if _ingress(home, side) in {one.address for one in home.machines} else "metallb"  # ServiceLB uses those of the nodes
     system = "k3s" if side == "source" else "talos"
-    info = value_at(next(iter(contents.all("Node")), {}), "status.nodeInfo") if contents is not None else None
+    info = value_at(next(iter(contents.all("Node")), {}), "status.nodeInfo") or {}
     out: dict[str, Any] = {
-        "version": (info or {}).get("kubeletVersion", "v1.35.0"),
-        "system": (info or {}).get("osImage", "Talos (v1.12.3)"),
+        "version": info.get("kubeletVersion", "v1.35.0"),
+        "system": info.get("osImage", "Talos (v1.12.3)"),
         "products": [
             system,
             _controller(home, side),
@@ -141,18 +141,18 @@ def _nodes(home: Home, side: str) -> dict[str, Any]:
     return out
 
 
-def _flux(contents: Contents | None, side: str, apps: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
+def _flux(contents: Contents, side: str, apps: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
     """The apps that Git lists for a cluster. On Talos they can be suspended."""
     if side == "source":
         return {"path": "clusters/source", "apps": [name for name, facts in apps.items() if facts["deployed"] in ("flux", "helm-release")]}
-    found = {one["metadata"]["name"]: bool(value_at(one, "spec.suspend")) for one in (contents.all("Kustomization") if contents is not None else ())}
+    found = {one["metadata"]["name"]: bool(value_at(one, "spec.suspend")) for one in contents.all("Kustomization")}
     listed = [name for name in apps if name in found]
     return {"path": "clusters/target", "apps": listed, "suspend": bool(listed) and all(found[name] for name in listed)}
 
 
-def _export(contents: Contents | None) -> dict[str, str] | None:
+def _export(contents: Contents) -> dict[str, str] | None:
     """The NFS folder in which a cluster's provisioner creates volumes."""
-    programs = [one for one in contents.all("Deployment") if "nfs" in component_of(one)] if contents is not None else []
+    programs = [one for one in contents.all("Deployment") if "nfs" in component_of(one)]
     volumes = (volume for one in programs for volume in value_at(one, "spec.template.spec.volumes") or [])
     return next(({"server": one["nfs"]["server"], "path": one["nfs"]["path"]} for one in volumes if one.get("nfs")), None)
 

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 from portkey_migrate.commands.cli import paths, plan_duration
-from portkey_migrate.commands.report.drawing.pages import Page
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.status import Report
 from portkey_migrate.core.errors import MigrateError
@@ -27,19 +26,6 @@ def read(home: str | None, state: str | None, *, utc: bool, only: str = "") -> R
         return status_page.nothing_begun(relative(state_folder), tz=tz)._replace(seconds_left=plan_duration.load(paths.home_or_here(home)))
     guard = guard_file.load(state_folder)
     return status_page.build(snapshot, state_folder=relative(state_folder), now=now_of(snapshot), tz=tz, only=only, guard=guard)
-
-
-def page_of(home: str | None, state: str | None, subject: str = "", *, utc: bool = False) -> Page | None:
-    """The page of all subjects, or of one. None: the journal does not know it."""
-    report = read(home, state, utc=utc, only=subject)
-    if not subject:
-        return report
-    found = next((status for status in (*report.apps, *report.phases, *report.others) if status.subject == subject), None)
-    if found is None:
-        return None
-    from portkey_migrate.commands.report.status.subject_page import SubjectPage
-
-    return SubjectPage(report, found)
 
 
 def down_apps(home: str | None, state: str | None, *, utc: bool = False) -> dict[str, str]:

@@ -46,10 +46,9 @@ class TeamStatus:
                 self._loaded, self._files = load_plan(folder), files
         except PlanInvalid as error:
             return None, f"The plan has {count(len(error.faults), 'fault')}, so parts of this page are unknown: migrate lint"
-        except MigrateError as error:
-            return None, f"The plan cannot be read, so parts of this page are unknown: {error.what}."
-        except OSError as error:
-            return None, f"The plan cannot be read, so parts of this page are unknown: {error.strerror}."
+        except (MigrateError, OSError) as error:
+            reason = error.strerror if isinstance(error, OSError) else error.what
+            return None, f"The plan cannot be read, so parts of this page are unknown: {reason}."
         return self._loaded, ""
 
 

@@ -16,7 +16,7 @@ from portkey_migrate.core.text import count
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import Snapshot, load
-from portkey_migrate.journal.rows import Row, Subject
+from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.kinds import lifecycle
 
 _FACTS = (Column("TOPIC"), Column("IN THE JOURNAL", folds=True))
@@ -96,16 +96,16 @@ class Contents(NamedTuple):
         out: list[Block] = [
             Line(f"Commands refuse to use this journal: {self.untrusted}.", strong=True),
             Line(),
-            _table(_FACTS, self._facts(self.journal)),
+            Table(_FACTS, tuple(self._facts(self.journal))),
         ]
         if self.journal.open:
             out += [
                 Line(),
                 Line("Unfinished moves. The next command for the subject continues them:"),
-                _table(_UNFINISHED, self._unfinished(self.journal)),
+                Table(_UNFINISHED, tuple(self._unfinished(self.journal))),
             ]
         if self.targets:
-            out += [Line(), Line("Objects of the apps. Commands for an app change these:"), _table(_TARGETS, self.targets)]
+            out += [Line(), Line("Objects of the apps. Commands for an app change these:"), Table(_TARGETS, tuple(self.targets))]
         deletions = self._deletions()
         rest = len(self.effects) - len(deletions)
         out += [
@@ -116,7 +116,7 @@ class Contents(NamedTuple):
             ),
         ]
         shown = self.effects if wide else deletions
-        return [*out, _table(_EFFECTS, shown)] if shown else out
+        return [*out, Table(_EFFECTS, tuple(shown))] if shown else out
 
     def _deletions(self) -> list[Effect]:
         return [one for one in self.effects if one.action == "delete"]
@@ -134,17 +134,15 @@ class Contents(NamedTuple):
             yield one.subject, way, words.moment(one.begun, self.tz), one.who
 
 
-def _table(columns: tuple[Column, ...], rows: Iterator[tuple[str, ...]] | Sequence[tuple[str, ...]]) -> Table:
-    """A line break in a name from outside would start a false row."""
-    return Table(columns, tuple(tuple(cell.replace("\n", "\\n") for cell in row) for row in rows))
-
-
 def _effects(view: ReadOnlyJournal, subject: Subject) -> Iterator[Effect]:
     """The rest of the unfinished move, then what a rollback would undo."""
     move = view.open_transition(subject.id)
     for row in view.rows(move.id) if move is not None else ():
-        if row.done_at is None:
-            yield from _ahead(subject.id, row)
+        if row.done_at is None and row.change is not None:
+            yield _effect("advance", subject.id, row.change)
+        elif row.done_at is None and row.item["do"] == "step":
+            step = row.item["step"]
+            yield Effect("advance", subject.id, "run", f"{step['kind']} {json.dumps(step['args'])}")
     states = lifecycle(subject.kind, subject.method).states
     for _, row in reversed(view.started_rows(subject.id, states[0], states)):
         yield from (_effect("rollback", subject.id, change) for change in row.undo if not change.is_noop)
@@ -157,14 +155,6 @@ def _targets(view: ReadOnlyJournal, subject: Subject) -> Iterator[Target]:
         members, images = found.get("members", ()), [one for one in found.get("volumes", ()) if one.get("image")]
         parts = [f"{one.get('kind')} {one.get('name')}" for one in members] + [f"{one.get('pool')}/{one['image']}" for one in images]
         yield Target(subject.id, ", ".join(dict.fromkeys(str(one.get("namespace")) for one in members)), ", ".join(parts))
-
-
-def _ahead(subject: str, row: Row) -> Iterator[Effect]:
-    if row.change is not None:
-        yield _effect("advance", subject, row.change)
-    elif row.item["do"] == "step":
-        step = row.item["step"]
-        yield Effect("advance", subject, "run", f"{step['kind']} {json.dumps(step['args'])}")
 
 
 def _effect(command: str, subject: str, change: Change) -> Effect:

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, NOTE_COLUMN, Block, Column, Command, Line, Rule, Table
 from portkey_migrate.core import soaks
 from portkey_migrate.core.text import count, duration, shell_line
 from portkey_migrate.journal.read import Snapshot
@@ -17,7 +17,6 @@ from portkey_migrate.moves.state_machines.phase import PENDING
 # ---- the phases ----
 
 _PHASE_COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("METHOD"), Column("STATE"), Column("GOAL"))
-_NOTE = Column("NOTE", folds=True, below=True)
 
 
 class PlanItem(NamedTuple):
@@ -108,7 +107,7 @@ class PlanOverview(NamedTuple):
             Line(f"Plan {self.plan}: {count(len(self.goals), 'phase')}, {count(len(self.items), 'item')}, {len(self.left)} left"),
             *map(Line, soaks.sentences(self.seconds_left)),
             Line(),
-            Table((*_PHASE_COLUMNS, _NOTE) if wide else _PHASE_COLUMNS, tuple(rows)),
+            Table((*_PHASE_COLUMNS, NOTE_COLUMN) if wide else _PHASE_COLUMNS, tuple(rows)),
         ]
         following = next(iter(self.left), "")
         more = [Command(f"migrate plan {words.arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []

@@ -12,6 +12,7 @@ from portkey_migrate.core.text import duration, listed, shell_word
 
 _EXITS = {"clean": 0, "blocked": 3}
 _NOT_CLEAN = 11
+_CRASHES = {"recovered": "recovered", "parked": "stopped for the operator", "double_effects": "double effects", "by_sigkill": "by SIGKILL"}
 _SYMBOLS = {"clean": "✔", "blocked": "✖", "not-clean": "✖"}
 
 
@@ -59,15 +60,7 @@ class Rehearsal(NamedTuple):
             out += [Line(f"{app.get('name')} waited {text}") for app in apps if (text := _waits(app))]
         crashes = result.get("crashes") or {}
         if crashes.get("points"):
-            text = ", ".join(
-                f"{crashes.get(key, 0)} {word}"
-                for key, word in (
-                    ("recovered", "recovered"),
-                    ("parked", "stopped for the operator"),
-                    ("double_effects", "double effects"),
-                    ("by_sigkill", "by SIGKILL"),
-                )
-            )
+            text = ", ".join(f"{crashes.get(key, 0)} {word}" for key, word in _CRASHES.items())
             out += [
                 Line(),
                 Line(f"Crash points: {crashes['points']}; {text}"),
@@ -111,10 +104,8 @@ def _app(app: Mapping[str, Any]) -> tuple[str, ...]:
 
 def _waits(app: Mapping[str, Any]) -> str:
     """What the move waited for, the longest first."""
-    total: dict[str, float] = {}
-    for wait in app.get("waits") or []:
-        total[wait["what"]] = total.get(wait["what"], 0.0) + wait["seconds"]
-    longest = sorted(total.items(), key=lambda one: -one[1])
+    waits = grouped((wait["what"], wait["seconds"]) for wait in app.get("waits") or [])
+    longest = sorted(((what, sum(seconds)) for what, seconds in waits.items()), key=lambda total: -total[1])
     return listed([f"{duration(seconds)} for {what}" for what, seconds in longest], 6)
 
 

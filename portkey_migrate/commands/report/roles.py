@@ -12,10 +12,6 @@ from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.proxmox.checks import paths_of
 
-_APPLY = {
-    "source": "migrate roles source | kubectl --context ADMIN_CONTEXT apply -f -",
-    "target": "migrate roles target | kubectl --context ADMIN_CONTEXT apply -f -",
-}
 _CLIENT = "portkey-migrate"
 
 
@@ -88,7 +84,7 @@ class Roles(NamedTuple):
             ]
         for side, role in self.roles.items():
             out += [Line(f"{CLUSTERS[side]} ({side}):", strong=True), *Manifest(role, self.optional_rules[side]).blocks(wide=wide)]
-            out += [Command(_APPLY[side], label="Apply:"), Line()]
+            out += [Command(f"migrate roles {side} | kubectl --context ADMIN_CONTEXT apply -f -", label="Apply:"), Line()]
         if self.privileges:
             add = shell_line(["pveum", "role", "add", _CLIENT, "--privs", " ".join(self.privileges)])
             grants = [f"pveum acl modify {path} --roles {_CLIENT} --users USER@REALM" for path in paths_of(self.privileges)]

@@ -14,7 +14,7 @@ import tempfile
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO, cast
 
@@ -100,7 +100,10 @@ class Commands(System):
     say: EventHandler = lambda _: None
     stopping: Callable[[], bool] = lambda: False
     system: Callable[[str], object] = lambda _: None  # the other systems by name
-    _secrets: tuple[str, ...] | None = field(default=None, repr=False)
+
+    def __post_init__(self) -> None:
+        self._charts, self._runs = self.state / "charts", self.state / "runs"
+        self._secrets: tuple[str, ...] | None = None
 
     def read(self, ref: Ref) -> Observation:
         """Raises `Blocked` while a process of an earlier run is alive."""
@@ -298,14 +301,6 @@ class Commands(System):
         return secrets.hide(masked_text(text, hidden))
 
     # ---- files ----
-
-    @property
-    def _charts(self) -> Path:
-        return self.state / "charts"
-
-    @property
-    def _runs(self) -> Path:
-        return self.state / "runs"
 
     @contextmanager
     def _lock(self, task: str) -> Iterator[int]:

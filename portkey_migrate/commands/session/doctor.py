@@ -292,12 +292,10 @@ def same_clock(now: datetime, date: str) -> CheckResult:
     try:
         ahead = (now - parsedate_to_datetime(date)).total_seconds()
     except (ValueError, TypeError):
-        return unknown("the server did not say its time", "date -u")
+        return unknown("the server did not say its time", Fix(to_copy="date -u"))
     if abs(ahead) > _CLOCK_LIMIT:
-        set_the_time = (
-            Fix(to_copy="sudo systemsetup -setusingnetworktime on") if platform.system() == "Darwin" else Fix(to_copy="sudo timedatectl set-ntp true")
-        )
-        return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", set_the_time)
+        set_the_time = "sudo systemsetup -setusingnetworktime on" if platform.system() == "Darwin" else "sudo timedatectl set-ntp true"
+        return block(f"this machine is {abs(ahead):.0f} s {'ahead' if ahead > 0 else 'behind'}", Fix(to_copy=set_the_time))
     return ok(f"the same as here (limit {_CLOCK_LIMIT:.0f} s)")
 
 
@@ -308,7 +306,7 @@ def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
         return unknown("the versions of the clusters are not known")
     needed = "Kubernetes " + " and ".join(f"{version} ({name})" for name, version in servers.items())
     fitting, middle = range(max(minors) - 1, min(minors) + 2), (min(minors) + max(minors)) // 2
-    fix = f"curl -LO https://dl.k8s.io/release/v1.{middle}.0/bin/{'/'.join(this_computer())}/kubectl"
+    fix = Fix(to_copy=f"curl -LO https://dl.k8s.io/release/v1.{middle}.0/bin/{'/'.join(this_computer())}/kubectl")
     if not own:
         return block(_without_version("kubectl", kubectl), fix)
     if not fitting:
@@ -320,7 +318,7 @@ def kubectl_fits(kubectl: str, servers: Mapping[str, str]) -> CheckResult:
 
 def helm_fits(helm: str, least: Version) -> CheckResult:
     wanted = ".".join(map(str, least))
-    fix = f"curl -LO https://get.helm.sh/helm-{VERSIONS['helm'].proposed}-{'-'.join(this_computer())}.tar.gz"
+    fix = Fix(to_copy=f"curl -LO https://get.helm.sh/helm-{VERSIONS['helm'].proposed}-{'-'.join(this_computer())}.tar.gz")
     if not minor(helm):
         return block(_without_version("helm", helm), fix)
     if minor(helm) < least:
@@ -337,13 +335,13 @@ def folder_fits(folder: Path, space: int, *, private: bool) -> CheckResult:
     there = next(path for path in (folder, *folder.absolute().parents) if path.exists())
     mode = folder.stat().st_mode & 0o777 if folder.exists() else None
     if not there.is_dir() or not os.access(there, os.W_OK | os.X_OK):
-        return block(f"{there} cannot be written", f"ls -ld {shell_word(there)}")
+        return block(f"{there} cannot be written", Fix(to_copy=f"ls -ld {shell_word(there)}"))
     if mode is not None and mode & (0o077 if private else 0o022):
         may, fix = ("read", "700") if private else ("write to", "go-w")
         return block(f"other users can {may} {folder} (mode {mode:04o})", Fix(to_copy=shell_line(["chmod", fix, folder])))
     free = shutil.disk_usage(there).free
     if free < space:
-        return block(f"{free // MIB} MiB are free for {folder}, and {space // MIB} are needed", f"df -h {shell_word(there)}")
+        return block(f"{free // MIB} MiB are free for {folder}, and {space // MIB} are needed", Fix(to_copy=f"df -h {shell_word(there)}"))
     return ok(f"{folder} ({'does not exist yet' if mode is None else f'mode {mode:04o}'}), {free // GIB} GiB free")
 
 
@@ -355,5 +353,5 @@ def first_on_path(path: str) -> CheckResult:
             with file.open("rb") as script:
                 if b"portkey_migrate" in script.read(4096):
                     return ok(str(file))
-            return block(f"{file} is another program", "portkey-migrate doctor")
+            return block(f"{file} is another program", Fix(to_copy="portkey-migrate doctor"))
     return skip("no program of this name is on the PATH")

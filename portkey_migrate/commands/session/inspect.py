@@ -213,7 +213,7 @@ def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:
 def _charts(repo: str) -> dict[str, str]:
     """The charts that folders of the Git checkout install, each with its folder."""
     out: dict[str, str] = {}
-    for file in sorted(file for pattern in _CHARTS for file in Path(repo).glob(pattern)) if repo else ():
+    for file in sorted(file for pattern in _CHARTS for file in Path(repo).glob(pattern)):
         for one in _values(file).get("dependencies") or []:
             out.setdefault(str(one.get("name")), str(file.parent.relative_to(repo)))
     return out

@@ -359,9 +359,7 @@ class Leases:
 
     def _lose(self, why: str) -> None:
         safe = "Completed steps are recorded, and no change was sent after this was noticed."
-        self._lost = LeaseLost(
-            "this command has lost its Lease", why=why, safe=safe, hint=Hint("migrate state restore", "to take the migration back")
-        )
+        self._lost = LeaseLost("this command has lost its Lease", why=why, safe=safe, hint=Hint(RESTORE, "to take the migration back"))
 
     def _release_all(self) -> None:
         """A Lease that stays held does no harm: it expires, and this folder can take it at once. K3s is last, because it is taken first."""

@@ -60,7 +60,7 @@ def refuse_running_command(kube: Kube, lease: Lease) -> None:
     """Raises `Locked` if a command holds the Lease."""
     if lease.is_live:
         why = f"{described(lease, CLUSTERS[kube.side])}. If that command has died, its Lease expires in {lease.seconds_left + 1:.0f} s"
-        raise Locked("another operator is moving this cluster", why=why, hint=Hint("migrate state restore", "if the other computer is lost"))
+        raise Locked("another operator is moving this cluster", why=why, hint=Hint(RESTORE, "if the other computer is lost"))
 
 
 def described(lease: Lease, cluster: str) -> str:
@@ -100,9 +100,7 @@ def watcher(journal: Any, clock: Clock, on_found: Callable[[Locked], None], list
 
     def look(connected: Connected) -> None:
         nonlocal has_looked
-        if has_looked:
-            return
-        if error := other_migration_in([*kubes_of(connected).values()], journal, clock, listed):
+        if not has_looked and (error := other_migration_in([*kubes_of(connected).values()], journal, clock, listed)):
             on_found(error)
         has_looked = True
 

@@ -19,6 +19,7 @@ from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import sharing
 from portkey_migrate.core.errors import Blocked, MigrateError, NoTarget, Refused, Unreachable, Usage
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.core.model.results import unknown, warn
@@ -145,7 +146,7 @@ class Viewer:
                 records += run_checks(context, "K3s", [check], lambda _: None)
             except (Unreachable, Usage) as error:  # the results of the apps are of use before ssh is set up
                 why = ": ".join(filter(None, ("the machines were not checked", error.what, error.why)))
-                return [*records, CheckRecord("K3s", id_, (unknown if check.blocks else warn)(why, "migrate doctor"), context.now())]
+                return [*records, CheckRecord("K3s", id_, (unknown if check.blocks else warn)(why, Fix(to_copy="migrate doctor")), context.now())]
         return records
 
     def record_written(self, records: Sequence[CheckRecord], state: Path) -> None:
@@ -179,11 +180,11 @@ class Viewer:
         context.tasks_ahead = tasks_ahead
         if next_state is not None and life.checks_before(next_state):
             return run_checks(context, known.id, entry_checks(method, life, next_state, context), lambda _: None)
-        # A move without entry checks: the checks before its first step. A finished task: the checks that tell whether its result is still valid.
-        items = method.forward(self.subjects.entry(known), context.subject_inventory).get(next_state, ()) if next_state is not None else ()
-        check_ids = [item.check for item in takewhile(lambda item: not isinstance(item, Step), items) if isinstance(item, Check)] or list(
-            method.expiry_checks if next_state is None else ()
-        )
+        if next_state is None:  # a finished task: the checks that tell whether its result is still valid
+            check_ids = list(method.expiry_checks)
+        else:  # a move without entry checks: those before its first step
+            items = method.forward(self.subjects.entry(known), context.subject_inventory).get(next_state, ())
+            check_ids = [item.check for item in takewhile(lambda item: not isinstance(item, Step), items) if isinstance(item, Check)]
         return run_checks(context, known.id, [registry.check_by_id(id_) for id_ in check_ids], lambda _: None)
 
     def rules(self, subject: str) -> dict[str, MigrateError | None]:

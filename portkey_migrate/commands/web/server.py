@@ -13,6 +13,7 @@ import logging
 import socket
 import ssl
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import uvicorn
@@ -179,7 +180,5 @@ def run(read: Callable[[], TeamPage], address: Address, listener: socket.socket)
     server = uvicorn.Server(config)
     # After Ctrl-C, it would report each open page as an error.
     logging.getLogger("uvicorn.error").addFilter(lambda _: not server.should_exit)
-    try:
+    with suppress(KeyboardInterrupt):
         server.run(sockets=[listener])
-    except KeyboardInterrupt:
-        return

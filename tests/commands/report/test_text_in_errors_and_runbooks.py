@@ -20,5 +20,7 @@ def test_message_cannot_add_a_label_to_an_error() -> None:
 
 def test_code_block_does_not_end_inside_a_runbook() -> None:
     """The runbook contains code blocks, too."""
-    lines = markdown.render(RollbackRunbooks("app/a", (("app-a.md", "1. scale\n\n   ```\n   kubectl get pods\n   ```\n"),)), Terminal()).splitlines()
+    lines = markdown.render(
+        RollbackRunbooks("app/a", (("app-a.md", "1. scale\n\n   ```\n   kubectl get pods\n   ```\n"),)).blocks(wide=True), Terminal()
+    ).splitlines()
     assert [n for n, line in enumerate(lines) if line.startswith("````")] == [0, 6]

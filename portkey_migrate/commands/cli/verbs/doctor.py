@@ -6,8 +6,7 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.doctor import Doctor
-
-REFUSED = 3
+from portkey_migrate.core.errors import Refused
 
 
 @click.command("doctor", cls=run_command.Verb)
@@ -24,4 +23,4 @@ def command(shared: run_command.SharedOptions) -> int:
     findings, world = doctor.examine(shared.plan_folder, shared.state_folder, shared.options())
     page = Doctor(findings, world)
     printing.result(page, shared.output)
-    return REFUSED if page.problems else 0
+    return Refused.exit if page.problems else 0

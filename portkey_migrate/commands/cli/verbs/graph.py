@@ -15,19 +15,18 @@ from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 @subjects.argument()
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(subject: tuple[str, ...], shared: run_command.SharedOptions) -> int:
+def command(subject: tuple[str, ...], shared: run_command.SharedOptions) -> None:
     """Draws the states and guards of a kind (`graph app`), or of one subject with its current state marked, as a Mermaid diagram.
 
     Without a subject it draws all kinds.
     """
     wanted = subjects.parse(subject, kind_alone=True)
     if wanted is None or wanted in KIND_NAMES:
-        printing.result(Diagram(tuple(_diagram_of_kind(kind) for kind in ([wanted] if wanted else KIND_NAMES))), shared.output)
-        return 0
-    diagram = _diagram_of_subject(shared, str(run_command.known_subject(shared, wanted)))
-    run_command.warn_unverified(shared.state_folder)
-    printing.result(Diagram((diagram,)), shared.output)
-    return 0
+        diagrams = tuple(map(_diagram_of_kind, [wanted] if wanted else KIND_NAMES))
+    else:
+        diagrams = (_diagram_of_subject(shared, str(run_command.known_subject(shared, wanted))),)
+        run_command.warn_unverified(shared.state_folder)
+    printing.result(Diagram(diagrams), shared.output)
 
 
 def _diagram_of_kind(kind: str) -> StateDiagram:

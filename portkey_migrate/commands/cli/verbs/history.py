@@ -23,14 +23,10 @@ def command(subject: tuple[str, ...], since: str | None, shared: run_command.Sha
     run_command.warn_unverified(shared.state_folder)
     wanted = subjects.parse(subject)
     journal = load(shared.state_folder, page=None)
-    if wanted is not None:
-        known = [subject.id for subject in journal.subjects] if journal is not None else []
-        # Without a journal, only the plan knows the names.
-        wanted = (
-            subjects.require_known(wanted, known, lambda id_: run_command.journal_knows(shared.state_folder, id_))
-            if known
-            else run_command.known_subject(shared, wanted)
-        )
+    if journal is not None and journal.subjects:
+        subjects.require_known(wanted, [known.id for known in journal.subjects], lambda id_: run_command.journal_knows(shared.state_folder, id_))
+    elif wanted is not None:  # without a journal, only the plan knows the names
+        run_command.known_subject(shared, wanted)
     after = _parse_since(since, journal_status.now_of(journal))
     entries = history(shared.state_folder, wanted, after)
     world, untrusted = (journal.world, journal.untrusted) if journal is not None else ("", "")

@@ -10,6 +10,7 @@ import click
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.roles import Manifest, Roles
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
+from portkey_migrate.core.groups import grouped
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.session import Viewer
@@ -52,10 +53,8 @@ def _roles(viewer: Viewer) -> Roles:
     # Only its definition tells a cluster without VolSync from one that is starting.
     listed |= {permissions.Permission("get", side, "CustomResourceDefinition") for side in permissions.SIDES}
     required = {permission for permission in listed if not permission.without_it}
-    by_consequence: dict[str, list[Permission]] = {}
-    for permission in sorted(listed - required):
-        if permission._replace(without_it="") not in required:
-            by_consequence.setdefault(permission.without_it, []).append(permission)
+    optional = (permission for permission in sorted(listed) if permission._replace(without_it="") not in required)
+    by_consequence = grouped((permission.without_it, permission) for permission in optional)
 
     def on(side: str, several: Iterable[Permission]) -> list[tuple[str, str, str]]:
         return [(permission.verb, permission.kind, permission.subresource) for permission in several if permission.side == side]

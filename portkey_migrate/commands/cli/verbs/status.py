@@ -26,11 +26,16 @@ def command(subject: tuple[str, ...], watch: bool, shared: SharedOptions) -> int
     wanted = subjects.parse(subject)
 
     def page() -> Page:
-        found = journal_status.page_of(shared.home, shared.state, wanted or "", utc=shared.utc)
+        report = journal_status.read(shared.home, shared.state, utc=shared.utc, only=wanted or "")
+        if wanted is None:
+            return report
+        found = next((status for status in (*report.apps, *report.phases, *report.others) if status.subject == wanted), None)
         if found is None:
             known_subject(shared, wanted)  # suggests the nearest name
             raise Usage(f"{wanted} has not begun", why="the journal has no entry for it", hint=f"migrate plan {wanted}")
-        return found
+        from portkey_migrate.commands.report.status.subject_page import SubjectPage
+
+        return SubjectPage(report, found)
 
     if not watch:
         printing.result(page(), shared.output)

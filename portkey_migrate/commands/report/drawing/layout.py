@@ -6,7 +6,7 @@ This module chooses the widths of columns, and shows a column that does not fit 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import groupby
 
 import rich.table
@@ -156,7 +156,7 @@ def _row(texts: Sequence[str], wide: Sequence[int], total: int) -> list[str]:
     return [f" {''.join(part.text for part in line)}".replace(JOINER, " ").rstrip() for line in lines]
 
 
-def text(blocks: Sequence[Block], terminal: Terminal) -> str:
+def text(blocks: Iterable[Block], terminal: Terminal) -> str:
     """A page as text, folded at the width of the terminal. Commands are never folded."""
     out: list[str] = []
     for block in blocks:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
-from portkey_migrate.commands.report.drawing.pages import Column, Command, Line, Page, Rule, Table, Verbatim
+from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.core.text import markdown
 
 
-def render(page: Page, terminal: Terminal) -> str:
+def render(blocks: Iterable[Block], terminal: Terminal) -> str:
     out: list[str] = []
-    for block in page.blocks(wide=True):
+    for block in blocks:
         match block:
             case Line("", _, _, _):
                 continue

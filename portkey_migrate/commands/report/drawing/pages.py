@@ -38,6 +38,7 @@ class Column(NamedTuple):
 
 
 MARK_COLUMN = Column("", marks=True)
+NOTE_COLUMN = Column("NOTE", folds=True, below=True)
 
 
 class Rule(NamedTuple):
@@ -113,23 +114,7 @@ def complete(text: str) -> str:
     return text if text.isascii() and text.isprintable() else visible(text).translate(_NO_MARKS)
 
 
-class Escaped:
-    """A page with escaped texts. The document is not escaped, because its formats write ASCII."""
-
-    def __init__(self, page: Page) -> None:
-        self._page = page
-
-    def document(self) -> dict[str, Any]:
-        return self._page.document()
-
-    def names(self) -> list[str]:
-        return [shown(name) for name in self._page.names()]
-
-    def blocks(self, *, wide: bool) -> list[Block]:
-        return [_escaped(block) for block in self._page.blocks(wide=wide)]
-
-
-def _escaped(block: Block) -> Block:
+def escaped(block: Block) -> Block:
     match block:
         case Line():
             return block._replace(text=shown(block.text))

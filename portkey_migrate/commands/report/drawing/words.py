@@ -21,10 +21,10 @@ def waited(seconds: float, limit: float) -> str:
     return f"New connections waited up to about {outage(seconds, limit)}"
 
 
-def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float) -> str:
+def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float, verb: str = "has") -> str:
     """`has been down since 14:01:29 (38s, limit 3m)`."""
     within = f", limit {duration(limit)}" if limit else ""
-    return f"has been down since {clock(since, now, tz)} ({duration(seconds)}{within})"
+    return f"{verb} been down since {clock(since, now, tz)} ({duration(seconds)}{within})"
 
 
 def ago(at: datetime, now: datetime) -> str:

@@ -27,28 +27,25 @@ def collect(
     past = snapshot.past.get(subject.id)
     if past is None or subject.state == "forgotten":
         return ()
-    facts, reversible = _RecordedFacts(past, now, tz), not (snapshot.finish or snapshot.means(subject, "one_way"))
-    if not reversible:  # the path through K3s and the snapshots that the rows tell of are gone
-        known = (("data", _data(facts, subject, moving, serves, begun=True)), ("rollback", "not possible"), ("backup", _backup(facts)))
-        return tuple((topic, text) for topic, text in (*known, ("last move", _last_move(facts))) if text)
-    if subject.method == ADOPTED:
+    facts = _RecordedFacts(past, now, tz)
+    if snapshot.finish or snapshot.means(subject, "one_way"):  # the path through K3s and the snapshots that the rows tell of are gone
+        known = {"data": _data(facts, moving, serves, begun=True), "rollback": "not possible", "backup": _backup(facts)}
+    elif subject.method == ADOPTED:
         return ("data", "moved by hand, and not compared"), ("rollback", f"stop it on Talos, copy its data back, then {_command(subject)}")
-    return tuple(
-        (topic, text)
-        for topic, text in (
-            ("data", _data(facts, subject, moving, serves, begun=not snapshot.means(subject, "first") and not snapshot.means(subject, "prepared"))),
-            ("users", _users(facts, serves)),
-            ("written", _written(facts, subject) if serves == "Talos" else ""),
-            ("rollback", _rollback(facts, subject, moving, serves, end)),
-            (WAITS_FOR_TALOS, _postponed(facts, subject)),
-            ("blocked", _blocked_client(facts)),
-            ("backup", _backup(facts)),
-            ("VM snapshot", _vm_snapshots(facts)),
-            ("kept", _leftovers(facts)),
-            ("last move", _last_move(facts)),
-        )
-        if text
-    )
+    else:
+        known = {
+            "data": _data(facts, moving, serves, begun=not snapshot.means(subject, "first") and not snapshot.means(subject, "prepared")),
+            "users": _users(facts, serves),
+            "written": _written(facts, subject) if serves == "Talos" else "",
+            "rollback": _rollback(facts, subject, moving, serves, end),
+            WAITS_FOR_TALOS: _postponed(facts, subject),
+            "blocked": _blocked_client(facts),
+            "backup": _backup(facts),
+            "VM snapshot": _vm_snapshots(facts),
+            "kept": _leftovers(facts),
+        }
+    known["last move"] = _last_move(facts)
+    return tuple((topic, text) for topic, text in known.items() if text)
 
 
 class _RecordedFacts:
@@ -57,16 +54,12 @@ class _RecordedFacts:
     def __init__(self, past: Any, now: datetime, tz: tzinfo | None) -> None:
         self.past, self.now, self.tz = past, now, tz
         self._rows = {effect(row): row for row in past.rows}
-        self._entry_checks = {effect(one): one for one in past.check_records}
+        self.entry_checks = {effect(one): one for one in past.check_records}
 
     def row(self, *effects: str) -> Any | None:
         """The newest completed row with one of these effects."""
         found = [row for one in effects if (row := self._rows.get(one)) is not None]
         return max(found, key=lambda row: (row.transition, row.n), default=None)
-
-    def entry_check(self, effect_: str) -> Any | None:
-        """The newest result of a check that ran before a move."""
-        return self._entry_checks.get(effect_)
 
     def when(self, at: datetime) -> str:
         return f"{words.clock(at, self.now, self.tz)} ({words.ago(at, self.now)})"
@@ -79,7 +72,7 @@ def _values(row: Any) -> dict[str, Any]:
     return dict(row.result.values) if row is not None and row.result is not None else {}
 
 
-def _data(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, *, begun: bool) -> str:
+def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, begun: bool) -> str:
     """Which checks of the data passed, where and when."""
     if serves == "nobody":
         before = source_node(facts.past.rows)
@@ -126,7 +119,7 @@ def _users(facts: _RecordedFacts, serves: str) -> str:
 
 def _written(facts: _RecordedFacts, subject: Any) -> str:
     """The last measurement of what was written since the switchover. One from before the latest rollback is about an earlier move."""
-    measured = facts.entry_check("written:target")
+    measured = facts.entry_checks.get("written:target")
     last_rollback = max((move.id for move in facts.past.moves if move.direction == "back"), default=0)
     if measured is None or (measured.transition or 0) < last_rollback:
         return f"since the switchover: not measured yet (`migrate preflight {words.arguments(subject.id)}` measures Ceph volumes and databases)"
@@ -188,7 +181,7 @@ def _backup(facts: _RecordedFacts) -> str:
         if row is not None:
             snapshot = _values(row).get("snapshot")
             known.append((row.done_at, f"{label} {facts.when_done(row)}{f', restic snapshot {snapshot}' if snapshot else ''}"))
-    fresh = facts.entry_check("scheduled-backup:source")
+    fresh = facts.entry_checks.get("scheduled-backup:source")
     if fresh is not None and fresh.result.passes and fresh.result.values.get("ended"):
         ended = datetime.fromisoformat(str(fresh.result.values["ended"]))
         known.append((ended, f"last scheduled backup {facts.when(ended)}"))
@@ -199,7 +192,7 @@ def _backup(facts: _RecordedFacts) -> str:
 
 def _vm_snapshots(facts: _RecordedFacts) -> str:
     """The VM snapshots, and the age of the oldest one."""
-    check = facts.entry_check("vm-snapshots:proxmox")
+    check = facts.entry_checks.get("vm-snapshots:proxmox")
     if check is None:
         return ""
     oldest = check.result.values.get("oldest")

@@ -106,9 +106,8 @@ def _result(row: Any) -> dict[str, Any]:
 
 def _entry(one: Any) -> dict[str, Any]:
     answers = [{"check": record.check, "verdict": record.result.verdict, "why": record.result.message} for record in one.check_records]
-    if one.move is None:
-        return {"subject": one.subject, "at": words.utc(one.at), "transition": None, "answers": answers}
-    return {"subject": one.subject, "at": words.utc(one.at), "transition": _move(one.move.transition, one.move.rows), "answers": answers}
+    move = _move(one.move.transition, one.move.rows) if one.move is not None else None
+    return {"subject": one.subject, "at": words.utc(one.at), "transition": move, "answers": answers}
 
 
 def _move(one: Any, rows: Sequence[Any]) -> dict[str, Any]:

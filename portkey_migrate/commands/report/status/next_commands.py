@@ -92,7 +92,6 @@ def _failed(statuses: Sequence[SubjectStatus]) -> Commands:
 
 
 def _plan(statuses: Sequence[SubjectStatus]) -> Commands:
-    open_ = any(one.subject.startswith("phase/") and one.symbol != "✔" for one in statuses)
-    if open_:
+    if any(one.subject.startswith("phase/") and one.symbol != "✔" for one in statuses):
         return [("migrate advance", "continues the next phase")]
     return [("migrate finish", "ends the migration")] if all(one.symbol == "✔" for one in statuses if one.subject.startswith("app/")) else []

@@ -93,8 +93,7 @@ class OpenTransition(NamedTuple):
     @property
     def unconfirmed_row(self) -> Any | None:
         """The newest row that was sent and has no result, for example after a crash."""
-        attempted = [row for row in self.rows if row.attempt and row.done_at is None]
-        return attempted[-1] if attempted else None
+        return next((row for row in reversed(self.rows) if row.attempt and row.done_at is None), None)
 
 
 def effect(row: Any) -> str:

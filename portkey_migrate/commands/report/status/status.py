@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import fixes as drawing_fixes
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
+from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, NOTE_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.status.serving import RollbackEnd
 from portkey_migrate.core import soaks
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model.trials import TrialResult
 from portkey_migrate.core.text import count
 
-INTERRUPTED = "Interrupted: "  # the beginning of the sentence about a move whose command has died
+_WORDS = {"✔": "done", "◐": "moving", "‖": "waiting", "✖": "needs you", "○": "not begun"}
+_SUBJECT_COLUMNS = (MARK_COLUMN, Column("SUBJECT"), Column("STATE"), NOTE_COLUMN)
 _IN_A_DOWNTIME = ("rollback", "backup")  # topics of facts; the headline says where the data is
 _MOST_IN_A_DOWNTIME = 4  # rows, each of which can take three lines
 _ALL_DETAILS = "All details: migrate status -o wide"
@@ -28,7 +29,6 @@ class SubjectStatus(NamedTuple):
     subject: str
     state: str
     symbol: str  # ✔ done · ◐ moving · ‖ waiting · ✖ needs the operator, or was rolled back · ○ not started
-    word: str  # the symbol as text
     serves: str  # K3s | Talos | nobody; "" for subjects that are not apps
     confirmed: bool = True  # whether a check has confirmed that users reach it on that cluster
     down: str = ""  # "38s (limit 5m)"
@@ -63,8 +63,8 @@ def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo
     longest = max(apps, key=lambda one: one.down_seconds)
     since = longest.down_since
     assert since is not None  # noqa: S101 (an app that waits is down)
-    has = words.down_since(since, now or since, tz, longest.down_seconds, longest.budget)
-    return f"{count(len(apps), 'app')} {has if len(apps) == 1 else has.replace('has been', 'have been')}"
+    down = words.down_since(since, now or since, tz, longest.down_seconds, longest.budget, "has" if len(apps) == 1 else "have")
+    return f"{count(len(apps), 'app')} {down}"
 
 
 class Report(NamedTuple):
@@ -80,7 +80,7 @@ class Report(NamedTuple):
     apps: list[SubjectStatus]
     others: list[SubjectStatus]  # subjects of other kinds that have started
     totals: dict[str, dict[str, int]]
-    serving: dict[str, dict[str, int]]  # by cluster and state: the number of apps
+    serving: dict[str, int]  # by cluster: the number of apps
     next: list[tuple[str, str]]
     holder: dict[str, Any]
     clusters: dict[str, str]
@@ -90,11 +90,12 @@ class Report(NamedTuple):
     untrusted: str = ""  # why no command acts on this journal
     not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
     seconds_left: float | None = None  # None: unknown
+    interrupted: Mapping[str, str] = {}  # by subject: the one of `sentences` about its move, if the command has died
 
     def down(self) -> dict[str, str]:
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""
         waiting = [one for one in self.apps if one.waits_for_talos]
-        down = sorted((one for one in self.apps if one.down_since is not None and one not in waiting), key=lambda one: -one.down_seconds)
+        down = sorted((one for one in self.apps if one not in waiting), key=lambda one: -one.down_seconds)
         sentences = {"all": f"{waiting_apps(waiting, self.now, self.tz)}: `migrate advance` or `migrate rollback all`."} if waiting else {}
         return sentences | {
             app.subject: f"{app.subject} {words.down_since(app.down_since, self.now or app.down_since, self.tz, app.down_seconds, app.budget)}:"
@@ -141,7 +142,7 @@ class Report(NamedTuple):
         if self.phases:
             out += [Line(), self._phases(wide=wide)]
         shown = self.apps if wide else self._current_apps()
-        if shown or self.apps:
+        if self.apps:
             out += [Line(), self._apps(shown, wide=wide)]
         for one in shown:
             if one.facts and (wide or one.symbol == "✖"):
@@ -164,13 +165,13 @@ class Report(NamedTuple):
         out: list[Block]
         if len(moving) > 1:  # the headline and the sentences would have some lines for each app
             out = [Line(f"{waiting_apps(down, self.now, self.tz)}.", strong=True)]
-            out += [Line(sentence) for sentence in self.sentences if not sentence.startswith(INTERRUPTED)]
+            out += [Line(sentence) for sentence in self.sentences if sentence not in self.interrupted.values()]
             return [*out, *_briefly([*moving, *others])]
         out = [Line(self.headline, strong=True), *map(Line, self.sentences)]
         if not moving:
             return [*out, *_briefly(others)]
         app = moving[0]
-        is_described = any(sentence.startswith(f"{INTERRUPTED}{app.subject} ") for sentence in self.sentences)
+        is_described = app.subject in self.interrupted
         facts = (*([] if is_described or not app.note else [("now", app.note)]), *(fact for fact in app.facts if fact[0] in _IN_A_DOWNTIME))
         if facts:
             out += [Line(), _facts_table(app._replace(facts=facts))]
@@ -196,7 +197,7 @@ class Report(NamedTuple):
             left = {word: self.totals.get("phase", {}).get(word, 0) - 1 for word in ("closed", "pending")}
             counted = [f"{number} more {word}" for word, number in left.items() if number > 0]
             rows += [("", ", ".join(counted), "", "")] if counted else []
-        return Table((MARK_COLUMN, Column("PHASE"), Column("STATE"), Column("NOTE", folds=True, below=True)), tuple(rows))
+        return Table((MARK_COLUMN, Column("PHASE"), Column("STATE"), NOTE_COLUMN), tuple(rows))
 
     def _others(self, *, wide: bool) -> Block:
         """Subjects that are done are only counted, unless there is something to say about them."""
@@ -206,8 +207,7 @@ class Report(NamedTuple):
         if not shown:
             return Line(counted, prefix="    ")
         rows: list[tuple[str, ...] | Rule] = [(one.symbol, one.subject, one.state, one.note) for one in shown]
-        columns = (MARK_COLUMN, Column("SUBJECT"), Column("STATE"), Column("NOTE", folds=True, below=True))
-        return Table(columns, (*rows, Rule(f"   {counted}")) if rest else tuple(rows))
+        return Table(_SUBJECT_COLUMNS, (*rows, Rule(f"   {counted}")) if rest else tuple(rows))
 
     def _current_apps(self) -> list[SubjectStatus]:
         """What is happening, the app that was completed last, and the next one."""
@@ -225,7 +225,7 @@ class Report(NamedTuple):
 
     def _not_shown(self, shown: list[SubjectStatus]) -> str:
         """The other apps by cluster: `27 more on K3s`."""
-        left = {cluster: sum(states.values()) - sum(one.routed == cluster for one in shown) for cluster, states in self.serving.items()}
+        left = {cluster: total - sum(one.routed == cluster for one in shown) for cluster, total in self.serving.items()}
         places = {"K3s": "on K3s", "Talos": "on Talos"}
         return ", ".join(f"{number} more {places.get(cluster, 'on an unknown cluster')}" for cluster, number in left.items() if number > 0)
 
@@ -234,10 +234,9 @@ def _briefly(subjects: Sequence[SubjectStatus]) -> list[Block]:
     """The first ones, those that need the operator before all others."""
     shown = sorted(subjects, key=lambda one: one.symbol != "✖")[:_MOST_IN_A_DOWNTIME]
     rows = tuple((one.symbol, one.subject, one.state, textwrap.shorten(one.note, 140, placeholder=" ...")) for one in shown)
-    table = Table((MARK_COLUMN, Column("SUBJECT"), Column("STATE"), Column("NOTE", folds=True, below=True)), rows)
     more = f"{len(subjects) - len(shown)} more. " if len(subjects) > len(shown) else ""
     last = Line(more + _ALL_DETAILS, prefix=" ")
-    return [Line(), table, last] if rows else [last]
+    return [Line(), Table(_SUBJECT_COLUMNS, rows), last] if rows else [last]
 
 
 def _served_by(one: SubjectStatus) -> str:
@@ -256,7 +255,7 @@ _COLUMNS: dict[Column, Callable[[SubjectStatus], str]] = {
     Column("METHOD"): lambda one: one.method,
     Column("PHASE"): lambda one: one.phase,
     Column("SINCE"): lambda one: words.utc(one.since) or "-",
-    Column("NOTE", folds=True, below=True): lambda one: one.note,
+    NOTE_COLUMN: lambda one: one.note,
 }
 _ONLY_WIDE = ("METHOD", "PHASE", "SINCE")
 _ONLY_IF_FILLED = ("DOWN", "BACK TO K3S", "NOTE")
@@ -277,7 +276,7 @@ def _document(one: SubjectStatus) -> dict[str, Any]:
     return {
         "subject": one.subject,
         "state": one.state,
-        "status": one.word,
+        "status": _WORDS[one.symbol],
         "serves": {"K3s": "source", "Talos": "target", "nobody": "none"}.get(one.serves),
         "back": one.back,
         "note": one.note,

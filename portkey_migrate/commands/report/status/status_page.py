@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
@@ -9,7 +10,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackEnd
-from portkey_migrate.commands.report.status.status import INTERRUPTED, Report, SubjectStatus, waiting_apps
+from portkey_migrate.commands.report.status.status import Report, SubjectStatus, waiting_apps
 from portkey_migrate.core import soaks
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
@@ -21,7 +22,6 @@ from portkey_migrate.journal.trials import RecordedTrial
 _GATES = {"operator": "ready for the next step", "soak": "soaking"}
 #: Effects that a check of an app's data confirms. They are the evidence of the first line.
 _OF_THE_DATA = ("backed-up:", "copies:", "one-writer:", "scheduled-backup:")
-_WORDS = {"✔": "done", "◐": "moving", "‖": "waiting", "✖": "needs you", "○": "not begun"}
 
 
 def nothing_begun(state_folder: str, plan: str = "", tz: tzinfo | None = None) -> Report:
@@ -47,11 +47,9 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     ends = serving.rollback_ends(snapshot, guard)
     statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, ends.get(subject.id)) for subject in snapshot.subjects]
     statuses = [_with_trial(status, snapshot.trials.get(status.subject), now, tz) for status in statuses]
-    serving_: dict[str, dict[str, int]] = {}
+    serving_: dict[str, int] = Counter()
     for serves, states in snapshot.serving.items():
-        for state, number in states.items():
-            of = serving_.setdefault(serving.CLUSTERS.get(serves, "unknown"), {})
-            of[state] = of.get(state, 0) + number
+        serving_[serving.CLUSTERS.get(serves, "unknown")] += sum(states.values())
     if snapshot.untrusted:  # its author could have written the commands
         statuses = [one._replace(fixes=()) for one in statuses]
     locked = bool(snapshot.held and snapshot.operator is not None)
@@ -61,6 +59,9 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         statuses = [_with_changes(one, *since_last_rollback(guard.changes.get(one.subject), known[one.subject].moves()), tz) for one in statuses]
     apps = [one for one in statuses if one.subject.startswith("app/")]
     found = {id_: guard.still_wrong(id_, known[id_].moves()) for id_ in known} if guard and guard.wrong and not snapshot.untrusted else {}
+    abandoned = [] if locked else [move for move in moving.values() if move.transition.outcome != "parked"]
+    interrupted = {move.transition.subject: _interrupted(snapshot, move, now, tz) for move in abandoned}
+    activity = [_running_command(snapshot.operator, now, tz)] if locked else [*interrupted.values()]
     report = Report(
         plan=str(snapshot.plan.get("name", "")),
         world=snapshot.world,
@@ -68,7 +69,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         state_folder=state_folder,
         now=now,
         headline=_headline(apps, serving_, known, (now, tz), locked=locked),
-        sentences=_sentences(snapshot, moving, statuses, now, tz, locked=locked) + _found_by_guard(found, tz),
+        sentences=[*words.unverified(snapshot.pins.values()), *activity, *_sentences(snapshot, moving, statuses), *_found_by_guard(found, tz)],
+        interrupted=interrupted,
         not_working=tuple(id_ for id_, findings in found.items() if DOWN in findings),
         phases=[one for one in statuses if one.subject.startswith("phase/") and not (snapshot.finish and one.symbol == "○" and not only)],
         apps=apps,
@@ -78,7 +80,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         next=next_commands.commands(statuses, moving, only, locked=locked, can_return=not snapshot.k3s_is_destroyed)
         if not snapshot.untrusted
         else list(next_commands.UNTRUSTED),
-        holder=_holder(snapshot.operator) if locked else {},
+        holder={**vars(snapshot.operator), "since": words.utc(snapshot.operator.since)} if locked else {},
         clusters={role: pin.uid for role, pin in snapshot.pins.items()},
         subjects=snapshot.count,
         tz=tz,
@@ -138,12 +140,10 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
     since, seconds = serving.outage(known.moves(), now)
     serves = "nobody" if since is not None else serving.CLUSTERS.get(subject.serves, "unknown") if is_app else ""
     refused_by = [record for record in snapshot.refused.get(subject.id, ()) if not record.result.passes] if moving is None else []
-    symbol = "✖" if refused_by else _symbol(snapshot, subject, moving, last)
     return SubjectStatus(
         subject=subject.id,
         state=subject.state,
-        symbol=symbol,
-        word=_WORDS[symbol],
+        symbol="✖" if refused_by else _symbol(snapshot, subject, moving, last),
         serves=serves,
         confirmed=not serving.switch_unconfirmed(moving),
         down=f"{'' if since else 'was '}{words.outage(seconds, subject.outage)}" if seconds or since else "",
@@ -213,15 +213,14 @@ def _refused(refused_by: Sequence[Any], now: datetime, tz: tzinfo | None) -> str
 
 def _headline(
     apps: Sequence[SubjectStatus],
-    totals: Mapping[str, Mapping[str, int]],
+    totals: Mapping[str, int],
     known: Mapping[str, _MovesOfSubject],
     when: tuple[datetime, tzinfo | None],
     *,
     locked: bool,
 ) -> str:
     """What is down or needs the operator, then what moves, how many apps each cluster serves, and the last check of data."""
-    down = sum(one.serves == "nobody" and one.down_since is not None for one in apps)
-    routed = {side: sum(totals.get(side, {}).values()) for side in ("K3s", "Talos")}
+    routed = {side: totals.get(side, 0) for side in ("K3s", "Talos")}
     for one in apps:  # an app that is down counts for no cluster, although its route may still lead to one
         if one.down_since is not None and one.routed in routed:
             routed[one.routed] -= 1
@@ -232,7 +231,7 @@ def _headline(
     is_asked = bool(others) and all(_is_at_a_question(known[id_].moving) for id_ in others)
     label = "Unfinished move" if not locked else "Waiting for an answer" if is_asked else "Moving now"
     moving = f"{label}: {listed(others)}." if others else ""
-    if not others and all(one.moving is None for one in known.values()) and not down:
+    if all(moves.moving is None for moves in known.values()) and all(app.down_since is None for app in apps):
         moving = "No app is moving."
     if waiting:
         moving = f"{waiting_apps(waiting, *when)}, and will be until all machines run Talos. {moving}".strip()
@@ -277,22 +276,18 @@ def _running(moving: OpenTransition | None) -> str:
     return "The move waits for an answer." if _is_at_a_question(moving) else "The move is running."
 
 
-def _sentences(
-    snapshot: Any, moving: Mapping[str, OpenTransition], statuses: Sequence[SubjectStatus], now: datetime, tz: tzinfo | None, *, locked: bool
-) -> list[str]:
-    out = words.unverified(snapshot.pins.values())
-    if locked:
-        lock = snapshot.operator
-        doing = f": {lock.doing}" if lock.doing else ""
-        out.append(f"A command by {lock.who}@{lock.host} (pid {lock.pid}) has been running since {words.clock(lock.since, now, tz)}{doing}.")
-    else:
-        out += [_interrupted(snapshot, one, now, tz) for one in moving.values() if one.transition.outcome != "parked"]
+def _running_command(lock: Any, now: datetime, tz: tzinfo | None) -> str:
+    doing = f": {lock.doing}" if lock.doing else ""
+    return f"A command by {lock.who}@{lock.host} (pid {lock.pid}) has been running since {words.clock(lock.since, now, tz)}{doing}."
+
+
+def _sentences(snapshot: Any, moving: Mapping[str, OpenTransition], statuses: Sequence[SubjectStatus]) -> list[str]:
     changed = (subject for subject in snapshot.subjects if subject.id in snapshot.replaced)
-    out += [words.changed_method(subject.id, snapshot.replaced[subject.id], method_text(subject.method, subject.strategy)) for subject in changed]
+    out = [words.changed_method(subject.id, snapshot.replaced[subject.id], method_text(subject.method, subject.strategy)) for subject in changed]
     removed = (one for one in snapshot.subjects if one.position < 0 and one.id in snapshot.recorded and one.id != FINISH_TASK)
     out += [words.not_planned(one.id) for one in removed if not snapshot.means(one, "done")]
     out += _end_of_k3s(snapshot)
-    needs = [one.subject for one in statuses if one.word == "needs you" and one.subject in moving and not one.subject.startswith("app/")]
+    needs = [one.subject for one in statuses if one.symbol == "✖" and one.subject in moving and not one.subject.startswith("app/")]
     if needs:
         out.append(f"{listed(needs)} {'needs' if len(needs) == 1 else 'need'} you.")
     return out
@@ -307,16 +302,12 @@ def _interrupted(snapshot: Any, one: OpenTransition, now: datetime, tz: tzinfo |
     who = f"{who}@{last.host}" if last is not None and last.who == who else who
     open_ = one.unconfirmed_row
     number = number if open_ is None else one.rows.index(open_) + 1  # the rows of a batch are sent together
-    start = f"{INTERRUPTED}{transition.subject} {transition.leaves} -> {transition.reaches} by {who}, step {number} of {len(one.rows)}"
+    start = f"Interrupted: {transition.subject} {transition.leaves} -> {transition.reaches} by {who}, step {number} of {len(one.rows)}"
     if open_ is None or open_.sent_at is None:
         return f"{start} ({name}) not started. Run the same command to continue."
     result = "accepted, result not confirmed yet" if open_.reply == "ok" else "no reply"
     sent = f"{'before ' if open_.sent_under == LOST_COMPUTER else ''}{words.clock(open_.sent_at, now, tz)}"
     return f"{start} ({open_.name}) sent {sent}, {result}. The next command checks the result before it repeats the step."
-
-
-def _holder(lock: Any) -> dict[str, Any]:
-    return {"who": lock.who, "host": lock.host, "pid": lock.pid, "since": words.utc(lock.since), "doing": lock.doing}
 
 
 def _end_of_k3s(snapshot: Any) -> list[str]:

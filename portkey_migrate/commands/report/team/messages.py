@@ -15,9 +15,7 @@ from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.commands.report.team.user_notices import ComingMove, clock, next_minute
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan.times import next_span
-from portkey_migrate.core.text import count
-
-_MINUTE = 60
+from portkey_migrate.core.text import MINUTE, count
 
 
 class Message(NamedTuple):
@@ -34,7 +32,7 @@ def down(app: str, notice: str, since: datetime, limit: float, tz: tzinfo | None
 
 def up(app: str, since: datetime | None, seconds: float, tz: tzinfo | None) -> Message:
     """`since`: the start of the downtime. None: it began in an earlier command."""
-    long = f"up to {minutes(seconds)}" if seconds >= _MINUTE else "less than a minute"
+    long = f"up to {minutes(seconds)}" if seconds >= MINUTE else "less than a minute"
     began = f" It began at {clock(since, since + timedelta(seconds=seconds), tz)}." if since is not None else ""
     return Message("downtime", f"{app} is available again", f"The downtime took {long}.{began}")
 
@@ -80,7 +78,7 @@ def problem(subject: str, title: str, text: str) -> Message:
 
 def minutes(seconds: float) -> str:
     """`3 minutes`, rounded up."""
-    return count(max(-int(-seconds // _MINUTE), 1), "minute")
+    return count(max(-int(-seconds // MINUTE), 1), "minute")
 
 
 def _text(*sentences: str) -> str:

@@ -183,17 +183,12 @@ class TeamPage(NamedTuple):
     def _for_users(self) -> list[Block]:
         out: list[Block] = [Line(f"{self.users.headline}.", strong=True), *(Line(sentence) for sentence in self.users.sentences)]
         for down in self.users.down:
-            until = f"expected back by {self.clock(down.until)}" if down.until else f"end unknown. {down.why_unknown}"
-            out.append(
-                Line(f"{down.app}: down since {self.clock(down.since)}, {until}{'' if until.endswith('.') else '.'} {down.notice or self.no_notice}")
-            )
+            until = f"expected back by {self.clock(down.until)}." if down.until else f"end unknown. {down.why_unknown}"
+            out.append(Line(f"{down.app}: down since {self.clock(down.since)}, {until} {down.notice or self.no_notice}"))
         out += [Line(sentence) for sentence in self.past]
         rows = tuple((move.app, self.when(move), move.notice or self.no_notice) for move in self.users.next)
-        return (
-            [*out, Line(), Table((Column("MOVES NEXT"), Column("WHEN"), Column("WHAT USERS NOTICE", folds=True, below=True)), rows), Line()]
-            if rows
-            else out
-        )
+        columns = (Column("MOVES NEXT"), Column("WHEN"), Column("WHAT USERS NOTICE", folds=True, below=True))
+        return [*out, Line(), Table(columns, rows), Line()] if rows else out
 
     def _for_the_team(self) -> list[Block]:
         out: list[Block] = [Line(), *(Line(sentence) for sentence in self.rollback)]
@@ -284,14 +279,13 @@ def _with_planned(known: Sequence[SubjectStatus], plan: Plan, kind: str) -> list
     """Adds the subjects of the plan that the journal does not have yet, in the order of the plan."""
     by_id = {status.subject: status for status in known}
     planned = [subject for subject in plan.subjects() if subject.startswith(f"{kind}/")]
-    added = {id_: _not_begun(id_, plan) for id_ in planned if id_ not in by_id}
-    return [by_id.get(id_) or added[id_] for id_ in planned] + [status for status in known if status.subject not in planned]
+    return [by_id.get(id_) or _not_begun(id_, plan) for id_ in planned] + [status for status in known if status.subject not in planned]
 
 
 def _not_begun(id_: str, plan: Plan) -> SubjectStatus:
     kind, method = id_.partition("/")[0], plan.method_of(id_)
     serves = "K3s" if kind == "app" else ""
-    return SubjectStatus(id_, lifecycle(kind, method).first, "○", "not begun", serves, method=method, phase=plan.phase_of(id_), routed=serves)
+    return SubjectStatus(id_, lifecycle(kind, method).first, "○", serves, method=method, phase=plan.phase_of(id_), routed=serves)
 
 
 def _by_phase(phases: Sequence[SubjectStatus], subjects: Sequence[SubjectStatus]) -> list[SubjectStatus]:
@@ -336,6 +330,6 @@ def _data_loss(report: Report, now: datetime, tz: tzinfo | None) -> list[str]:
 
 def _last_k3s_node(plan: Plan, nodes: Sequence[SubjectStatus]) -> SubjectStatus | None:
     """None: the phases do not convert every machine of K3s."""
-    converted = {f"node/{name}" for name, node in plan.nodes.items() if node.new is None}
+    converted = {f"node/{name}" for name in plan.k3s_machines}
     moved = [item.subject for phase in plan.phases for row in phase.items for item in row if item.subject in converted]
     return next(node for node in nodes if node.subject == moved[-1]) if moved and set(moved) == converted else None

@@ -149,9 +149,8 @@ def _snapshot_time(context: Context, name: str, vm: int, taken_by: Transition) -
 def _refuse_later_snapshots(snapshots: SnapshotSet, context: Context) -> None:
     """Proxmox itself would refuse only when all VMs are off, and some are restored."""
     key, proxmox = snapshots.taken_by.key, proxmox_of(context)
-    if deletions := [
-        Fix(to_copy=shell_line(["qm", "delsnapshot", vm, name])) for vm in snapshots.k3s.values() for name in proxmox.snapshots_in_the_way(vm, key)
-    ]:
+    later = [(vm, name) for vm in snapshots.k3s.values() for name in proxmox.snapshots_in_the_way(vm, key)]
+    if deletions := [Fix(to_copy=shell_line(["qm", "delsnapshot", vm, name])) for vm, name in later]:
         why = (
             "ZFS and volume chains return only to the newest snapshot of a disk. The same is assumed for a storage of an unknown type, or on which "
             "the token lacks Datastore.Audit"
@@ -272,7 +271,7 @@ class FromSnapshots:
         return newest if newest is not None and newest.purpose is Purpose.RESTORES and newest.outcome != "blocked" else None
 
     def _ask(self, question: str) -> None:
-        ask(self.transitions.subjects, question, COMMAND, typed=True)
+        ask(self.subjects, question, COMMAND, typed=True)
         self.agreed()
         self.say({"event": "note", "text": "Do not start a VM of Talos from now on.", "stops_all_apps": True})
 
@@ -289,7 +288,7 @@ class FromSnapshots:
         task, rows = self.subjects.find(snapshots.taken_by.subject), self._rows(snapshots)
         for line in losses(self.subjects, snapshots):
             self.say({"event": "note", "text": line})
-        refuse_without_operator(self.transitions.subjects, task, "its snapshots", [stored_items.from_data(row.item) for row in rows], "rollback")
+        refuse_without_operator(self.subjects, task, "its snapshots", [stored_items.from_data(row.item) for row in rows], "rollback")
         self._ask("All apps are down until K3s runs again, and this cannot be undone. Restore K3s from these snapshots?")
         self._restore(task, rows, snapshots.taken_by.id, None)
 
@@ -385,12 +384,7 @@ class FromSnapshots:
     def _park(self, back: Transition, subject: Subject, _context: Context, error: MigrateError) -> NoReturn:
         self.journal.park(back.id, error.what)
         why = getattr(error.result, "fix", "") or error.why
-        raise NeedsOperator(
-            f"{subject.id} has stopped: {error.what}",
-            why=why,
-            safe="Completed steps are recorded.",
-            hint=Hint("migrate rollback all --from-snapshots", "continues"),
-        )
+        raise NeedsOperator(f"{subject.id} has stopped: {error.what}", why=why, safe="Completed steps are recorded.", hint=Hint(COMMAND, "continues"))
 
     # ---- what had moved before the snapshots ----
 

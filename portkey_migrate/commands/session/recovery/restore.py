@@ -177,7 +177,7 @@ class Restore:
 
     def _wait_for_last_request(self, side: str) -> None:
         """Refuses a command that still runs. After one that has died, it waits until the clusters cannot change any more."""
-        api, first = LeaseApi(self._kubes[side], self._clock), None
+        api = LeaseApi(self._kubes[side], self._clock)
         with suppress(SendError):
             first = lease = api.read()
             while lease is not None and first is not None:

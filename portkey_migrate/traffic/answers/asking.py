@@ -140,10 +140,11 @@ class PodAnswer(NamedTuple):
 
     status: int  # 0: the request did not reach the Pod, or the Pod did not answer by HTTP
     error: str = ""
+    is_unanswered: bool = False  # the API server itself has not replied in time
 
     @property
     def timed_out(self) -> bool:
-        return not self.status and any(words in self.error.lower() for words in ("timed out", "timeout", "no reply"))
+        return self.is_unanswered or (not self.status and any(words in self.error.lower() for words in ("timed out", "timeout")))
 
     @property
     def text(self) -> str:
@@ -193,7 +194,7 @@ def ask_for_the_record(context: Context, place: Place, address: str) -> Answer:
 def ask_pod(context: Context, pod: Ref, port: int, path: str) -> PodAnswer:
     """The request passes neither a route nor a login in front of the app."""
     reply = kube_of(context, pod.system).proxy(namespace=pod.namespace, pod=pod.name, port=port, path=path, timeout=TIMEOUT)
-    return PodAnswer(0, str(reply["error"])) if reply.get("error") else PodAnswer(int(reply["status"]))
+    return PodAnswer(0, str(reply["error"]), is_unanswered=not reply["status"]) if reply.get("error") else PodAnswer(int(reply["status"]))
 
 
 def _redirect(reply: HttpReply, url: str) -> str:

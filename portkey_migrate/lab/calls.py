@@ -34,7 +34,7 @@ class Call:
     took_effect_at: float | None = None
     response: Any = None  # api: Response or Watch; fetch and run: a dict
     fault: str = ""  # name of the fault that hit it
-    broken: str = ""  # "reset": the caller's connection breaks instead of the reply
+    is_broken: bool = False  # the caller's connection breaks instead of the reply
     note: dict[str, Any] = field(default_factory=dict)
 
     @property

@@ -78,12 +78,9 @@ class CrashPoints:
 
     def stops_in_doubt(self, event: Event | None) -> bool:
         """Whether to stop here: the caller of a delayed duplicate has sent the request and does not know the result yet."""
-        if self.stop_in_doubt and event is not None and event[2] == self.world.disconnect:
-            call = self.world.calls.get(event[3][0])
-            if call is not None and call.id in self.world.delayed_calls:
-                self.stop_in_doubt, self.stopped = False, True
-                return True
-        return False
+        if self.stop_in_doubt and event is not None and event[2] == self.world.disconnect and event[3][0] in self.world.delayed_calls:
+            self.stop_in_doubt, self.stopped = False, True
+        return self.stopped
 
     def record_effect(self) -> None:
         if self._last_call:

@@ -1,6 +1,6 @@
 """Faults of the connection, of the API and of relays. They are planned by the number of the call that they hit.
 
-A new fault is a class with `@fault`: the command line and the random draw find it by its name.
+A new fault is a class in `FAULTS`: the command line and the random draw find it by its name.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import random
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -39,15 +39,6 @@ class Fault:
         world.schedule_reply(call)
 
 
-FAULTS: dict[str, type[Fault]] = {}
-
-
-def fault(cls: type[Fault]) -> type[Fault]:
-    FAULTS[cls.name] = cls
-    return cls
-
-
-@fault
 class ReplyLost(Fault):
     """The request takes effect, but the connection breaks before the reply, or no reply comes until the caller's time-out.
 
@@ -65,7 +56,6 @@ class ReplyLost(Fault):
             world.schedule_disconnect(call)
 
 
-@fault
 class DelayedDuplicate(Fault):
     """The connection breaks, and the request takes effect only after its caller's next request.
 
@@ -89,7 +79,6 @@ class DelayedDuplicate(Fault):
         """Nobody waits for the reply of a delayed duplicate."""
 
 
-@fault
 class Conflict(Fault):
     """409: the object, or the quota that counts it, was changed at the same time. The request has no effect.
 
@@ -104,7 +93,6 @@ class Conflict(Fault):
         world.schedule_error(call, Refused(409, "Conflict", message))
 
 
-@fault
 class ServerError(Fault):
     """500 from a slow etcd. Half of these requests take effect (facts/kubernetes#requests-without-a-reply)."""
 
@@ -121,7 +109,6 @@ class ServerError(Fault):
         world.schedule_error(call, Refused(500, "InternalError", "etcdserver: request timed out"))
 
 
-@fault
 class WatchEnds(Fault):
     """A watch ends early and without an error, as at a load balancer's idle time-out (facts/kubernetes#watches)."""
 
@@ -133,7 +120,6 @@ class WatchEnds(Fault):
         world.schedule(world.now + world.rng("fault:watch-ends").uniform(0.01, 1.0), world.end_watch, call.id)
 
 
-@fault
 class RelayPodLost(Fault):
     """A Pod of a relay is evicted while a request is on its way: the Pod that the request names, or else any. Its last ready Pod is spared.
 
@@ -156,7 +142,6 @@ class RelayPodLost(Fault):
             world.store.delete(cluster, "Pod", metadata["namespace"], metadata["name"], Writer("kubelet"))
 
 
-@fault
 class EntrancePodLost(RelayPodLost):
     """A Pod of an entrance is evicted in the same way (facts/simplifications#relays)."""
 
@@ -164,9 +149,13 @@ class EntrancePodLost(RelayPodLost):
     label = "portkey-migrate.io/entrance"
 
 
+#: The draws of a seed depend on this order.
+FAULTS = {fault.name: fault for fault in (ReplyLost, DelayedDuplicate, Conflict, ServerError, WatchEnds, RelayPodLost, EntrancePodLost)}
+
+
 @dataclass
 class PlannedFault:
-    """One planned fault. `nth`: which call it hits, from 1; 0 for every call. `over`: counts these calls instead of the fault's own kind."""
+    """One planned fault. `nth`: which call it hits, from 1; 0 for every call. `counted_as`: counts these calls instead of the fault's own kind."""
 
     kind: str
     nth: int
@@ -218,15 +207,12 @@ def draw_faults(rng: random.Random, mutating: int) -> list[PlannedFault]:
     return planned
 
 
-def parse_faults(texts: Sequence[str]) -> list[PlannedFault]:
+def parse_fault(text: str) -> PlannedFault:
     """Parses `KIND@N` and `KIND@all`. Raises `ValueError` with the known kinds."""
-    out = []
-    for text in texts:
-        kind, _, position = text.partition("@")
-        if kind not in FAULTS or not (position == "all" or position.isdigit()):
-            raise ValueError(f"{text!r} is no fault: KIND@N or KIND@all, KIND one of {', '.join(sorted(FAULTS))}")
-        out.append(PlannedFault(kind, 0 if position == "all" else int(position)))
-    return out
+    kind, _, position = text.partition("@")
+    if kind not in FAULTS or not (position == "all" or position.isdigit()):
+        raise ValueError(f"{text!r} is no fault: KIND@N or KIND@all, KIND one of {', '.join(sorted(FAULTS))}")
+    return PlannedFault(kind, 0 if position == "all" else int(position))
 
 
 # ---- hooks ----

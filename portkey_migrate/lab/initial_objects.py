@@ -10,6 +10,7 @@ import yaml
 
 from portkey_migrate.lab.app_facts import Facts
 from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, Writer
 from portkey_migrate.lab.storage.ceph import POOL
 from portkey_migrate.lab.storage.volumes import DRIVER
@@ -60,6 +61,14 @@ def create_missing(world: Simulation, cluster: str, obj: Object, by: Writer = IN
     metadata = obj["metadata"]
     if world.store.get(cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"]) is None:
         make(world, cluster, obj, by)
+
+
+def as_rendered(obj: Object, labels: Facts, namespace: str) -> Object:
+    """An object of a chart with the labels and the namespace of its release, unless it has its own."""
+    metadata = {**obj["metadata"], "labels": {**labels, **obj["metadata"].get("labels", {})}}
+    if KINDS[obj["kind"]].namespaced:
+        metadata.setdefault("namespace", namespace)
+    return {**obj, "metadata": metadata}
 
 
 def workload_spec(labels: Facts, pod: Object, **more: object) -> Object:

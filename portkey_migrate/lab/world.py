@@ -17,6 +17,7 @@ from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.calls import Call
 from portkey_migrate.lab.controllers.controller import Controller
+from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.faults import FAULTS, CallHook, Fault, Faults, run_hooks
 from portkey_migrate.lab.latency import RANGES
 from portkey_migrate.lab.network import traffic
@@ -85,8 +86,6 @@ class Simulation:
         self.cause = ""  # who causes what happens now: `migrate TOKEN`, `scenario NAME`, or "" for the clusters themselves
         #: argv[0] → module-level function(world, argv, stdin) -> {code, stdout, stderr, takes}
         self.commands: dict[str, Callable[..., dict[str, Any]]] = {}
-        #: argv[0] → module-level function(world, argv) -> bool: whether the command changes something, and so gets faults and crash points
-        self.changing_commands: dict[str, Callable[..., bool]] = {}
         self.command_session = ""  # the session whose command runs: writes of a command are recorded under it
         # ---- requests of `migrate` ----
         self.calls: dict[int, Call] = {}
@@ -151,6 +150,8 @@ class Simulation:
     def add(self, controller: Controller) -> None:
         """Adds a controller: it receives all later changes, and first every object that exists."""
         self.controllers[controller.name] = controller
+        if isinstance(controller, IngressController):
+            self.environment.ingresses[controller.cluster] = controller
         self.wake(controller.name, self.now)
         for kind in sorted(controller.kinds):
             for obj in self.store.list(controller.cluster, kind):
@@ -158,7 +159,9 @@ class Simulation:
 
     def remove(self, name: str) -> None:
         """Removes a controller. Its events that are still planned do nothing."""
-        del self.controllers[name]
+        controller = self.controllers.pop(name)
+        if self.environment.ingresses.get(controller.cluster) is controller:
+            del self.environment.ingresses[controller.cluster]
         self._due.pop(name, None)
 
     def wake(self, name: str, when: float) -> None:
@@ -292,7 +295,7 @@ class Simulation:
         call = self.calls.get(id_)
         if call is None:
             return
-        call.broken = "reset"
+        call.is_broken = True
         if self.link is not None:
             self.link.deliver_disconnect(call)
         if call.took_effect_at is not None:
@@ -303,7 +306,7 @@ class Simulation:
     def _schedule_duplicates(self, by: Call, after: str) -> None:
         for id_ in list(self.delayed_calls):
             duplicate = self.calls[id_]
-            if duplicate.broken and duplicate.cluster == by.cluster and duplicate.note["lands"] == after and by.id != id_:
+            if duplicate.is_broken and duplicate.cluster == by.cluster and duplicate.note["lands"] == after and by.id != id_:
                 # After a write: when that request has taken effect. After a read: before the next request.
                 self.schedule(self.now + (RANGES["api-write"].high + 0.001 if after == "send" else 0.0005), self.run_duplicate, id_)
 
@@ -328,14 +331,10 @@ class Simulation:
             self.link.deliver_events(call, data, ended=call.response.ended)
         if call.response.ended:
             self.calls.pop(id_, None)
-        else:
-            self.schedule_timed_events(call)
-
-    def schedule_timed_events(self, call: Call) -> None:
-        """Schedules the next event of a watch whose objects change only with time."""
+            return
         watch = call.response
         when = self.store.next_timed_change(watch.cluster, watch.kind, watch.namespace)
-        if when is not None and not call.note.get("due"):
+        if when is not None:
             call.note["due"] = True
             self.schedule(when, self.send_watch_events, call.id)
 

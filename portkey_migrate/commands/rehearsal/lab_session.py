@@ -131,7 +131,7 @@ def break_(name: str, app: str = "") -> str:
         ask("scenario", name=name, app=app)
         return f"Applied the scenario {name}{f' to {app}' if app else ''}"
     try:
-        planned = faults.parse_faults([name])[0]
+        planned = faults.parse_fault(name)
     except ValueError as error:
         why = f"there is no scenario {name}{did_you_mean(name, scenarios.names())}; {SCENARIOS_ARE_LISTED}"
         raise Usage(str(error), why=why, hint="migrate lab break target-ingress-down") from None

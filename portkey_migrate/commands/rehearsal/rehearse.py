@@ -95,7 +95,8 @@ def refuse_unknown_names(request: RehearsalRequest) -> None:
 
     try:
         worlds.facts(request.world)
-        faults.parse_faults([request.fault] if request.fault else [])
+        if request.fault:
+            faults.parse_fault(request.fault)
     except (KeyError, ValueError) as error:
         raise Usage(str(error.args[0]), hint="migrate rehearse app speedtest") from None
     kind = request.subject.partition("/")[0]

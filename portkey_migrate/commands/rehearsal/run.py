@@ -133,10 +133,11 @@ class RunningRehearsal:
 
     def _run_once(self, argv: list[str]) -> CommandResult:
         folder = self.scratch / "commands" / f"{len(self.commands) + 1:02d}"
-        if not self.killed and (self.kill_at or self.in_doubt):
+        kills = not self.killed and (self.kill_at or self.in_doubt)
+        if kills:
             self.lab.ask("stop-at", point=self.kill_at, in_doubt=self.in_doubt)
         command = processes.start(argv, self.home, self.state, self.lab.path, folder=folder)
-        if self.killed or not (self.kill_at or self.in_doubt):
+        if not kills:
             return command.wait()
         while True:
             if self.lab.ask("held"):
@@ -168,8 +169,6 @@ class RunningRehearsal:
                 continue
             if result.error.get("code") == OUTSIDE_WINDOW and self._wait_for_window(subject):
                 continue
-            if result.code == -9:  # noqa: PLR2004 (killed, and not to be repeated)
-                return False
             self.record_refusal(result)
             return False
         return True
@@ -230,7 +229,7 @@ def build_world(request: RehearsalRequest, calls: int) -> Simulation:
 
     world = worlds.make(request.world, request.seed)
     if request.fault:
-        world.faults.planned = faults.parse_faults([request.fault])
+        world.faults.planned = [faults.parse_fault(request.fault)]
     elif request.draws and not request.scenario:
         world.faults.planned = faults.draw_faults(world.rng("faults"), calls)
     if request.scenario and not _is_applied_later(scenarios.registry()[request.scenario]):

@@ -79,8 +79,7 @@ def _condition(node: ast.expr, variables: Mapping[str, Any]) -> bool:
             return _decided(((condition, {**variables, name: element}) for element in _value(elements, variables)), by=True)
         case ast.Call(func=ast.Attribute(value=text, attr="matches"), args=[pattern]):
             return re.search(_value(pattern, variables), _value(text, variables)) is not None
-    message = f"the lab does not know {ast.unparse(node)}"
-    raise CelError(message)
+    raise CelError(f"the lab does not know {ast.unparse(node)}")
 
 
 def _decided(conditions: Iterable[tuple[ast.expr, Mapping[str, Any]]], *, by: bool) -> bool:
@@ -99,8 +98,7 @@ def _decided(conditions: Iterable[tuple[ast.expr, Mapping[str, Any]]], *, by: bo
 
 def _entry(parent: Any, key: str) -> Any:
     if not isinstance(parent, Mapping) or parent.get(key) in (None, {}, []):
-        message = f"no such key: {key}"
-        raise CelError(message)
+        raise CelError(f"no such key: {key}")
     return parent[key]
 
 

@@ -91,6 +91,7 @@ def _discovery_entry(kind: Kind) -> dict[str, Any]:
     """The entry of a kind in that document."""
     resource = _resource(kind)
     subresources = [(name, _subresource(kind, name)) for name in kind.subresources]
+    entries = [{"subresource": name, "responseKind": _response_kind(kind, data), "verbs": data["verbs"]} for name, data in subresources]
     return {
         "resource": kind.resource,
         "responseKind": _response_kind(kind, resource),
@@ -98,15 +99,7 @@ def _discovery_entry(kind: Kind) -> dict[str, Any]:
         "singularResource": kind.singular,
         "verbs": resource["verbs"],
         **{key: resource[key] for key in ("shortNames", "categories") if key in resource},
-        **(
-            {
-                "subresources": [
-                    {"subresource": name, "responseKind": _response_kind(kind, data), "verbs": data["verbs"]} for name, data in subresources
-                ]
-            }
-            if subresources
-            else {}
-        ),
+        **({"subresources": entries} if entries else {}),
     }
 
 
@@ -126,25 +119,19 @@ def _resource(kind: Kind) -> dict[str, Any]:
     return one
 
 
+#: What differs from `status`.
+_SUBRESOURCES: dict[str, Object] = {
+    "scale": {"group": "autoscaling", "version": "v1", "kind": "Scale"},
+    "eviction": {"group": "policy", "version": "v1", "kind": "Eviction", "verbs": ["create"]},
+    "proxy": {"kind": "PodProxyOptions", "verbs": ["create", "delete", "get", "patch", "update"]},
+    "log": {"verbs": ["get"]},
+    "finalize": {"verbs": ["update"]},
+}
+
+
 def _subresource(kind: Kind, name: str) -> dict[str, Any]:
-    one: dict[str, Any] = {
-        "name": f"{kind.resource}/{name}",
-        "singularName": "",
-        "namespaced": kind.namespaced,
-        "kind": kind.kind,
-        "verbs": ["get", "patch", "update"],
-    }
-    if name == "scale":
-        one |= {"group": "autoscaling", "version": "v1", "kind": "Scale"}
-    elif name == "eviction":
-        one |= {"group": "policy", "version": "v1", "kind": "Eviction", "verbs": ["create"]}
-    elif name == "proxy":
-        one |= {"kind": "PodProxyOptions", "verbs": ["create", "delete", "get", "patch", "update"]}
-    elif name == "log":
-        one["verbs"] = ["get"]
-    elif name == "finalize":
-        one["verbs"] = ["update"]
-    return one
+    names = {"name": f"{kind.resource}/{name}", "singularName": "", "namespaced": kind.namespaced, "kind": kind.kind}
+    return {**names, "verbs": ["get", "patch", "update"], **_SUBRESOURCES.get(name, {})}
 
 
 # ---- reviews of permissions ----
@@ -152,22 +139,21 @@ def _subresource(kind: Kind, name: str) -> dict[str, Any]:
 
 
 def review_permissions(kind: str, user: User, body: Object) -> Response:
-    return _rules(user, body) if kind == "SelfSubjectRulesReview" else _access(user, body)
+    review = _rules(user, body) if kind == "SelfSubjectRulesReview" else _access(user, body)
+    return json_response(201, {"kind": kind, "apiVersion": "authorization.k8s.io/v1", "metadata": {}, **review})
 
 
-def _access(user: User, body: Object) -> Response:
+def _access(user: User, body: Object) -> Object:
     spec = body.get("spec") or {}
     attributes = spec.get("resourceAttributes")
     if not attributes:
         raise invalid("SelfSubjectAccessReview", "authorization.k8s.io", "", [required_value("spec.resourceAttributes")])
     request = AccessRequest(*(attributes.get(key, "") for key in ("verb", "group", "resource", "namespace", "name", "subresource")))
     status = {"allowed": True, "reason": f'RBAC: allowed by the role of "{user.name}"'} if user.is_allowed(request) else {"allowed": False}
-    return json_response(
-        201, {"kind": "SelfSubjectAccessReview", "apiVersion": "authorization.k8s.io/v1", "metadata": {}, "spec": spec, "status": status}
-    )
+    return {"spec": spec, "status": status}
 
 
-def _rules(user: User, body: Object) -> Response:
+def _rules(user: User, body: Object) -> Object:
     namespace = (body.get("spec") or {}).get("namespace", "")
     if not namespace:
         raise bad_request("no namespace on request")
@@ -178,7 +164,4 @@ def _rules(user: User, body: Object) -> Response:
             if rule.names:
                 one["resourceNames"] = list(rule.names)
             rules.append(one)
-    status = {"resourceRules": rules, "nonResourceRules": [], "incomplete": False}
-    return json_response(
-        201, {"kind": "SelfSubjectRulesReview", "apiVersion": "authorization.k8s.io/v1", "metadata": {}, "spec": {}, "status": status}
-    )
+    return {"spec": {}, "status": {"resourceRules": rules, "nonResourceRules": [], "incomplete": False}}

@@ -146,14 +146,9 @@ def with_pod_defaults(spec: Object, *, alone: bool = False) -> Object:
         if out.get(key):
             out[key] = [_container(one) if isinstance(one, dict) else one for one in out[key]]
     if alone:
-        out = {"enableServiceLinks": True, "preemptionPolicy": "PreemptLowerPriority", "priority": 0, **out}
-        out.setdefault(
-            "tolerations",
-            [
-                {"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
-                for key in ("not-ready", "unreachable")
-            ],
-        )
+        toleration = {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
+        tolerations = [{"key": f"node.kubernetes.io/{key}", **toleration} for key in ("not-ready", "unreachable")]
+        out = {"enableServiceLinks": True, "preemptionPolicy": "PreemptLowerPriority", "priority": 0, "tolerations": tolerations, **out}
     return out
 
 
@@ -223,12 +218,10 @@ def _path_faults(at: str, path_rule: Object) -> list[Cause]:
     backend = path_rule.get("backend") or {}
     service = backend.get("service") or {}
     if "resource" not in backend:
-        if not service.get("name"):
-            out.append(
-                required_value(f"{at}.backend", "name is required")
-                if "service" in backend
-                else invalid_value(f"{at}.backend", "", "resource or service backend is required")
-            )
+        if "service" not in backend:
+            out.append(invalid_value(f"{at}.backend", "", "resource or service backend is required"))
+        elif not service.get("name"):
+            out.append(required_value(f"{at}.backend", "name is required"))
         elif not (service.get("port") or {}).get("name") and not (service.get("port") or {}).get("number"):
             out.append(required_value(f"{at}.backend", "port name or number is required"))
     return out
@@ -253,10 +246,8 @@ def slice_errors(obj: Object, old: Object | None) -> list[Cause]:
 
 
 def with_missing_fields(into: Object, **defaults: Any) -> Object:
-    return {
-        **{key: value for key, value in defaults.items() if key not in into or into[key] is None},
-        **{key: value for key, value in into.items() if value is not None},
-    }
+    given = {key: value for key, value in into.items() if value is not None}
+    return {key: value for key, value in defaults.items() if key not in given} | given
 
 
 def with_claim_defaults(obj: Object) -> Object:
@@ -314,19 +305,12 @@ def volume_errors(obj: Object, old: Object | None) -> list[Cause]:
 def claim_errors(obj: Object, old: Object | None) -> list[Cause]:
     spec, out = obj.get("spec") or {}, []
     if old is not None:
-
-        def fixed(one: Object) -> Object:
-            bound = one["status"].get("phase") == "Bound" if "status" in one else False
-            return {key: value for key, value in one["spec"].items() if not (key in ("resources", "volumeAttributesClassName") and bound)}
-
-        was, is_ = fixed(old), fixed({**obj, "status": old.get("status", {})})
-        if "volumeName" not in was:
-            is_.pop("volumeName", None)  # the binder sets the volume of a claim once
-        if was != is_:
-            out.append(
-                forbidden_value("spec", "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims")
-            )
-        return out
+        free = ["resources", "volumeAttributesClassName"] if old.get("status", {}).get("phase") == "Bound" else []
+        if "volumeName" not in old["spec"]:
+            free.append("volumeName")  # the binder sets the volume of a claim once
+        before, after = ({key: value for key, value in fields.items() if key not in free} for fields in (old["spec"], spec))
+        why = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
+        return [] if before == after else [forbidden_value("spec", why)]
     if not spec.get("accessModes"):
         out.append(required_value("spec.accessModes", "at least 1 access mode is required"))
     out += [unsupported_value("spec.accessModes", mode, _MODES) for mode in spec.get("accessModes") or () if mode not in _MODES]

@@ -11,7 +11,7 @@ from typing import Any
 from portkey_migrate.lab.api.message import Refused, Request, Response, bad_request, encoded, json_response
 from portkey_migrate.lab.api.selectors import Selection
 from portkey_migrate.lab.objects.kinds import Kind
-from portkey_migrate.lab.objects.store import CompactedError, Object, Store
+from portkey_migrate.lab.objects.store import CompactedError, Object, Store, merge_patch
 
 # ---- lists ----
 # LIST: one snapshot, in pages if requested. Later pages show the same snapshot as the first (measured).
@@ -38,10 +38,8 @@ def list_objects(store: Store, cluster: str, kind: Kind, namespace: str, request
             metadata["remainingItemCount"] = following
     if "as=PartialObjectMetadataList" in request.headers.get("accept", ""):
         kind_fields = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1"}
-        metadata_items = [{**kind_fields, "metadata": obj["metadata"]} for _, obj in chosen]
-        return json_response(
-            200, {"kind": "PartialObjectMetadataList", "apiVersion": "meta.k8s.io/v1", "metadata": metadata, "items": metadata_items}
-        )
+        items = [{**kind_fields, "metadata": obj["metadata"]} for _, obj in chosen]
+        return json_response(200, {"kind": "PartialObjectMetadataList", "apiVersion": "meta.k8s.io/v1", "metadata": metadata, "items": items})
     # Only custom resources repeat kind and apiVersion.
     items = [obj if kind.crd else {key: value for key, value in obj.items() if key not in ("kind", "apiVersion")} for _, obj in chosen]
     return json_response(200, {"kind": f"{kind.kind}List", "apiVersion": kind.api_version, "metadata": metadata, "items": items})
@@ -116,7 +114,7 @@ class Watch:
             return b"".join(out) + encoded({"type": "ERROR", "object": expired.status})
         for event in events:
             self.since = event.version
-            if event.kind != self.kind or (self.namespace and event.namespace != self.namespace):
+            if not self.concerns(self.cluster, event.kind, event.namespace):
                 continue
             matched = event.old is not None and self.selection(event.old)
             matches = event.type != "DELETED" and self.selection(event.object)
@@ -124,12 +122,8 @@ class Watch:
                 out.append(self._line("MODIFIED" if matched else "ADDED", event.object))
             elif matched:
                 # An object that no longer matches is reported as deleted, in its last matching state and with the version of the change.
-                last = (
-                    event.object
-                    if event.type == "DELETED"
-                    else {**(event.old or {}), "metadata": {**(event.old or {})["metadata"], "resourceVersion": str(event.version)}}
-                )
-                out.append(self._line("DELETED", last))
+                last = event.object if event.type == "DELETED" else event.old
+                out.append(self._line("DELETED", merge_patch(last, {"metadata": {"resourceVersion": str(event.version)}})))
         return b"".join(out)
 
     @staticmethod

@@ -137,13 +137,7 @@ def not_allowed() -> Refused:
     return Refused(405, "MethodNotAllowed", "the server does not allow this method on the requested resource", {})
 
 
-def conflict(kind: Kind, name: str) -> Refused:
-    text = "the object has been modified; please apply your changes to the latest version and try again"
-    return Refused(409, "Conflict", f'Operation cannot be fulfilled on {kind.qualified} "{name}": {text}', status_details(kind, name))
-
-
-def uid_conflict(kind: Kind, name: str, expected: str, current: str) -> Refused:
-    text = f"Precondition failed: UID in precondition: {expected}, UID in object meta: {current}"
+def conflict(kind: Kind, name: str, text: str) -> Refused:
     return Refused(409, "Conflict", f'Operation cannot be fulfilled on {kind.qualified} "{name}": {text}', status_details(kind, name))
 
 

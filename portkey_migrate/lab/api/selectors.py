@@ -112,11 +112,8 @@ class Selection:
         self.fields = parse_fields(kind, field_text)
 
     def __call__(self, obj: Object) -> bool:
-        if self.labels:
-            object_labels = obj["metadata"].get("labels") or {}
-            if not all(_matches_labels(one, object_labels) for one in self.labels):
-                return False
-        return all((_field(obj, path) == value) is equal for path, equal, value in self.fields)
+        has_labels = all(_matches_labels(requirement, obj["metadata"].get("labels") or {}) for requirement in self.labels)
+        return has_labels and all((_field(obj, path) == value) is equal for path, equal, value in self.fields)
 
     @property
     def all(self) -> bool:

@@ -68,12 +68,10 @@ def _handle_resource(world: ApiBackend, cluster: str, request: Request, user: ri
         if kind is not None and not world.store.serves(cluster, kind.kind):
             return discovery.NO_GROUP  # as for a resource that is not defined
         if kind is None:
-            if target.group not in GROUPS:
-                return discovery.NO_GROUP
             custom = SERVED.get((target.group, target.version, target.resource))
             if custom is not None and custom.crd and target.name and target.namespace:
                 raise not_found(custom, target.name)  # the server reports the object as missing (measured)
-            if target.group in CUSTOM:
+            if target.group in CUSTOM or target.group not in GROUPS:
                 return discovery.NO_GROUP  # no Status for a resource that is not defined (measured)
             raise no_such_resource()
         return _run_verb(world, cluster, request, user, target, kind, by)
@@ -131,12 +129,12 @@ def _run_verb(world: ApiBackend, cluster: str, request: Request, user: rights.Us
         raise not_allowed()
     dry = verbs.is_dry(request, f"{verb.capitalize()}Options")
     call = verbs.Call(world, cluster, kind, target, request, by, dry)
-    json_response = _MUTATING[verb](call)
+    response = _MUTATING[verb](call)
     if dry:
         world.store.record(
-            cluster, kind.kind, call.namespace, target.name or _name_in_body(request), by._replace(verb=f"{verb} dry-run"), json_response.status
+            cluster, kind.kind, call.namespace, target.name or _name_in_body(request), by._replace(verb=f"{verb} dry-run"), response.status
         )
-    return json_response
+    return response
 
 
 # ---- logs ----

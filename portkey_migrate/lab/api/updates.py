@@ -11,17 +11,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-from portkey_migrate.lab.api.message import (
-    Cause,
-    Refused,
-    Request,
-    bad_request,
-    conflict,
-    forbidden_value,
-    invalid,
-    invalid_value,
-    uid_conflict,
-)
+from portkey_migrate.lab.api.message import Cause, Refused, Request, bad_request, conflict, forbidden_value, invalid, invalid_value
 from portkey_migrate.lab.objects.kinds import Kind
 from portkey_migrate.lab.objects.store import Object, Store, merge_patch, timestamp
 
@@ -94,8 +84,7 @@ def _value_at(doc: Any, parts: list[str]) -> Any:
 def _apply_step(doc: Any, op: str, parts: list[str], step: dict[str, Any]) -> Any:
     if op == "test":
         if _value_at(doc, parts) != step.get("value"):
-            message = "testing value failed"
-            raise ValueError(message)
+            raise _rejected()
         return doc
     if op in ("move", "copy"):
         source = _pointer(step["from"])
@@ -167,9 +156,9 @@ def refuse_stale(kind: Kind, old_object: Object, metadata: Object, *, put: bool,
     """Raises if the request names another uid or resourceVersion. `version_optional`: a PUT that may omit the version for every kind."""
     current, name = old_object["metadata"], old_object["metadata"]["name"]
     if put and metadata.get("uid") and metadata["uid"] != current["uid"]:
-        raise uid_conflict(kind, name, metadata["uid"], current["uid"])
+        raise conflict(kind, name, f"Precondition failed: UID in precondition: {metadata['uid']}, UID in object meta: {current['uid']}")
     if metadata.get("resourceVersion") and metadata["resourceVersion"] != current["resourceVersion"]:
-        raise conflict(kind, name)
+        raise conflict(kind, name, "the object has been modified; please apply your changes to the latest version and try again")
     if put and not metadata.get("resourceVersion") and not version_optional and (kind.crd or kind.kind in _VERSION_REQUIRED):
         raise invalid(kind.resource, kind.group, name, [invalid_value("metadata.resourceVersion", 0, "must be specified for an update")])
 
@@ -225,15 +214,14 @@ def with_managers(store: Store, cluster: str, request: Request, subresource: str
             changed = merge_patch(previous["fieldsV1"], changed)
         time = timestamp(store.clock.now)
         entries = [*kept, {**own, "apiVersion": old["apiVersion"], "time": time, "fieldsType": "FieldsV1", "fieldsV1": changed}]
-    metadata = {key: value for key, value in new["metadata"].items() if key != "managedFields"}
-    return {**new, "metadata": {**metadata, **({"managedFields": entries} if entries else {})}}
+    return dict(merge_patch(new, {"metadata": {"managedFields": entries or None}}))
 
 
 def field_paths(fields: Object, front: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    """The paths of a FieldsV1."""
+    """The paths of the fields in a FieldsV1 or in a manifest."""
     for name, inner in fields.items():
         path = (*front, name.removeprefix("f:"))
-        if inner:
+        if isinstance(inner, dict) and inner:
             yield from field_paths(inner, path)
         else:
             yield path

@@ -94,8 +94,7 @@ def body_of(request: Request, kind: Kind) -> Object:
     media = request.headers.get("content-type", "application/json").partition(";")[0].strip()
     if media not in ("application/json", "", "*/*"):
         # kubectl's own commands (`create namespace`, `auth can-i`) send protobuf, which the lab does not support. `-f` and patches use JSON.
-        accepted = "application/json"
-        text = f"the body of the request was in an unknown format - accepted media types include: {accepted}"
+        text = "the body of the request was in an unknown format - accepted media types include: application/json"
         raise Refused(415, "UnsupportedMediaType", text, {})
     try:
         obj = json.loads(request.body)
@@ -226,7 +225,7 @@ def patch(call: Call) -> Response:
     metadata = new.get("metadata") or {}
     if metadata.get("name") != call.target.name:
         raise bad_request(f"the name of the object ({metadata.get('name', '')}) does not match the name on the URL ({call.target.name})")
-    if not isinstance(metadata, dict) or new.get("kind", call.kind.kind) != call.kind.kind:
+    if new.get("kind", call.kind.kind) != call.kind.kind:
         raise bad_request("the object provided is unrecognized")
     try:
         desired = with_defaults(call.kind.kind, new, new=False)

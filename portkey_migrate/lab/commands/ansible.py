@@ -46,13 +46,14 @@ class _Run:
     def head(self, text: str) -> None:
         self.lines += ["", f"{text} {'*' * max(3, _WIDTH - len(text) - 1)}"]
 
-    def count(self, host: str, *results: str) -> None:
+    def report(self, host: str, line: str, *results: str) -> None:
+        self.lines.append(line)
         numbers = self.hosts.setdefault(host, dict.fromkeys(("ok", "changed", "unreachable", "failed", "skipped", "rescued", "ignored"), 0))
         for result in results:
             numbers[result] += 1
 
 
-def changes(argv: Sequence[str]) -> bool:
+def changes(world: Simulation, argv: Sequence[str]) -> bool:
     return "--check" not in argv and "-C" not in argv
 
 
@@ -97,8 +98,7 @@ def _play(world: Simulation, run: _Run, play: Mapping[str, Any], hosts: list[str
     if play.get("gather_facts", True):
         run.head("TASK [Gathering Facts]")
         for host in hosts:
-            run.lines.append(f"ok: [{host}]")
-            run.count(host, "ok")
+            run.report(host, f"ok: [{host}]", "ok")
     failed: set[str] = set()
     for task in play.get("tasks") or ():
         module = next((key for key in task if key not in _KEYWORDS), "")
@@ -111,12 +111,13 @@ def _play(world: Simulation, run: _Run, play: Mapping[str, Any], hosts: list[str
             result = _task(world, module, task[module], check=check)
             if result:
                 failed.add(host)
-                run.lines.append(f'fatal: [{host}]: FAILED! => {{"changed": true, "msg": "non-zero return code", "stderr": "{result}"}}')
-                run.count(host, "failed")
+                run.report(host, f'fatal: [{host}]: FAILED! => {{"changed": true, "msg": "non-zero return code", "stderr": "{result}"}}', "failed")
+            elif module in _NO_CHANGE:
+                run.report(host, f"ok: [{host}]", "ok")
+            elif check:
+                run.report(host, f"skipping: [{host}]", "skipped")
             else:
-                changed = module in _COMMANDS and not check
-                run.lines.append(f"{'changed' if changed else 'skipping' if check and module in _COMMANDS else 'ok'}: [{host}]")
-                run.count(host, *(("ok", "changed") if changed else ("skipped",) if check and module in _COMMANDS else ("ok",)))
+                run.report(host, f"changed: [{host}]", "ok", "changed")
     return 2 if failed else 0
 
 
@@ -124,11 +125,8 @@ def _task(world: Simulation, module: str, value: Any, *, check: bool) -> str:
     """Runs the command of a task, to its end. Returns its error, or "" after a success."""
     if module in _NO_CHANGE or check:
         return ""
-    argv = (
-        list(map(str, value["argv"]))
-        if isinstance(value, dict) and "argv" in value
-        else shlex.split(value["cmd"] if isinstance(value, dict) else value)
-    )
+    given = value if isinstance(value, dict) else {"cmd": value}
+    argv = list(map(str, given["argv"])) if "argv" in given else shlex.split(given["cmd"])
     command = world.commands.get(argv[0])
     if command is None:
         return f"[Errno 2] No such file or directory: '{argv[0]}'"

@@ -19,7 +19,6 @@ from portkey_migrate.lab.commands.command_line import Arguments
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, merge_patch
 from portkey_migrate.lab.platform.components import COMPONENTS, Component, Release, definition_of, definitions, manifests
-from portkey_migrate.lab.platform.components import manifests as chart_manifests
 from portkey_migrate.lab.world import Simulation
 
 # ---- charts ----
@@ -110,9 +109,7 @@ def _from_folder(folder: Path, release: str, namespace: str, given: Object, *, u
         raise HelmError(f"An error occurred while checking for chart dependencies. {hint}: {where}")
     parts = []
     for one in dependencies:
-        component = _from_repository(
-            one["repository"], one["name"] if not one["repository"].startswith("oci://") else f"{one['repository']}/{one['name']}"
-        )
+        component = _from_repository(one["repository"], one["name"])
         parts.append(Release(release, namespace, component.chart, str(one["version"]), values.get(one["name"]) or {}))
     return Chart(definition["name"], str(definition["version"]), tuple(parts), tuple(_own_objects(folder, release, namespace)))
 
@@ -193,5 +190,5 @@ def published_manifests(world: Simulation, url: str, namespace: str) -> list[dic
     for pattern, chart in _COMPONENTS:
         if found := re.search(pattern, url):
             release = Release(chart, _NAMESPACES.get(chart, namespace), chart, found[1], {})
-            return [*definitions(COMPONENTS[chart], release), *chart_manifests(world, COMPONENTS[chart], release)]
+            return [*definitions(COMPONENTS[chart], release), *manifests(world, COMPONENTS[chart], release)]
     return None

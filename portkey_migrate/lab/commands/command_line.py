@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from portkey_migrate.lab.api.message import Request, Response
-from portkey_migrate.lab.api.rights import ADMIN, User
+from portkey_migrate.lab.api.rights import ADMINISTRATOR
 from portkey_migrate.lab.api.serve import handle
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
 from portkey_migrate.lab.objects.store import Object
@@ -144,15 +144,11 @@ class Api:
     cluster: str
     actor: str
 
-    def request(self, method: str, path: str, body: Object | None = None, media: str = "application/json") -> Response:
+    def request(self, method: str, path: str, body: Object, media: str = "application/json") -> Response:
         token = f"{self.world.canary}-operator"
-        self.world.tokens[self.cluster].setdefault(token, User("operator", ("system:masters", "system:authenticated"), (ADMIN,)))
+        self.world.tokens[self.cluster].setdefault(token, ADMINISTRATOR)
         headers = {"authorization": f"Bearer {token}", "content-type": media}
-        reply = handle(
-            self.world,
-            self.cluster,
-            Request(method, path, {"fieldManager": self.actor}, headers, json.dumps(body).encode() if body is not None else b"", self.actor),
-        )
+        reply = handle(self.world, self.cluster, Request(method, path, {"fieldManager": self.actor}, headers, json.dumps(body).encode(), self.actor))
         del self.world.tokens[self.cluster][token]
         assert isinstance(reply, Response)  # noqa: S101 (only a GET with `watch` is answered with something else)
         return reply
@@ -171,10 +167,9 @@ class Api:
         return ("unchanged" if json.loads(reply.body)["metadata"]["resourceVersion"] == live["metadata"]["resourceVersion"] else "configured"), ""
 
 
-def path_of(kind: Kind, namespace: str | None) -> str:
-    """`namespace` None: the objects of all namespaces."""
+def path_of(kind: Kind, namespace: str) -> str:
     root = f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}"
-    return f"{root}/namespaces/{namespace}/{kind.resource}" if kind.namespaced and namespace is not None else f"{root}/{kind.resource}"
+    return f"{root}/namespaces/{namespace}/{kind.resource}" if kind.namespaced else f"{root}/{kind.resource}"
 
 
 def error_of(reply: Response) -> str:

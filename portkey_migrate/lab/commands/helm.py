@@ -46,12 +46,12 @@ _POLL = 2.0
 VERSION = "v3.17.4+g595a05d"
 
 
-def changes(argv: Sequence[str]) -> bool:
+def changes(world: Simulation, argv: Sequence[str]) -> bool:
     return any(word in ("upgrade", "uninstall") for word in argv[1:]) and "--dry-run" not in argv
 
 
 def helm(world: Simulation, argv: Sequence[str], stdin: str) -> Result:
-    takes = world.latency("helm" if changes(argv) else "kubectl")
+    takes = world.latency("helm" if changes(world, argv) else "kubectl")
     words = [word for word in argv[1:] if word != _CONTINUES]
     try:
         name, arguments = _parse(words)
@@ -111,12 +111,10 @@ class _Command:
 
     def _save(self, name: str, chart: Chart, revision: int, status: str) -> None:
         secret = releases.secret(name, self.namespace, revision, status, asdict(chart), chart.objects(self.world), self.world.now)
-        secret_name, labels = secret["metadata"]["name"], secret["metadata"]["labels"]
-        if self.world.store.get(self.cluster, "Secret", self.namespace, secret_name) is None:
+        try:
+            self.world.store.patch(self.cluster, "Secret", self.namespace, secret["metadata"]["name"], secret, BY)
+        except NotFoundError:
             self.world.store.create(self.cluster, "Secret", secret, BY)
-        else:
-            patch = {"metadata": {"labels": labels}, "data": secret["data"]}
-            self.world.store.patch(self.cluster, "Secret", self.namespace, secret_name, patch, BY)
 
     def _set_status(self, secret: Object, status: str) -> None:
         patch = {"metadata": {"labels": {"status": status}}}

@@ -79,7 +79,7 @@ def _mariadb_dump(world: Simulation, container: Object, script: str, rows: Mappi
     return {"stdout": f"-- MariaDB dump 10.19\n--\n-- Host: localhost\n{body}{end}", "takes": world.latency("dump")}
 
 
-def _query(world: Simulation, container: Object, script: str, rows: Mapping[str, int], separator: str, version: str) -> Result:
+def _query(script: str, rows: Mapping[str, int], separator: str, version: str) -> Result:
     """Answers a query that counts rows, or one for the version."""
     if "count" in script.lower() or "rows" in script.lower():
         return {"stdout": "".join(f"{table}{separator}{number}\n" for table, number in rows.items())}
@@ -91,12 +91,12 @@ def _query(world: Simulation, container: Object, script: str, rows: Mapping[str,
 def _psql(world: Simulation, container: Object, script: str, rows: Mapping[str, int]) -> Result:
     major = re.search(r":(\d+)", container["image"])
     version = f"PostgreSQL {major[1] if major else 17}.18 on x86_64-pc-linux-gnu, compiled by gcc (Debian 12.2.0-14) 12.2.0, 64-bit"
-    return _query(world, container, script, rows, "|", version)
+    return _query(script, rows, "|", version)
 
 
 def _mariadb(world: Simulation, container: Object, script: str, rows: Mapping[str, int]) -> Result:
     number = re.search(r":([\d.]+)", container["image"])
-    return _query(world, container, script, rows, "\t", f"{number[1] if number else '11.8.2'}-MariaDB-ubu2404")
+    return _query(script, rows, "\t", f"{number[1] if number else '11.8.2'}-MariaDB-ubu2404")
 
 
 #: Program → the word in the images that contain it, and its answer. Longer names come first.

@@ -17,7 +17,7 @@ from portkey_migrate.lab.api.selectors import Selection
 from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands import charts, in_containers
 from portkey_migrate.lab.commands import command_line as options
-from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of, path_of
+from portkey_migrate.lab.commands.command_line import FLAG, VALUE, Api, Arguments, NoContextError, UnreachableError, UsageError, cluster_of
 from portkey_migrate.lab.controllers.controller import is_ready
 from portkey_migrate.lab.objects.kinds import KINDS, Kind
 from portkey_migrate.lab.objects.store import Object
@@ -65,7 +65,7 @@ class KubectlError(Exception):
     """The text on stderr. The exit status is 1."""
 
 
-def changes(argv: Sequence[str]) -> bool:
+def changes(world: Simulation, argv: Sequence[str]) -> bool:
     try:
         arguments = options.parse(argv[1:], _ALL_OPTIONS, _SHORT)
     except UsageError:
@@ -153,15 +153,13 @@ class _Command:
             metadata.setdefault("namespace", self.namespace)
         for field in ("resourceVersion", "uid", "creationTimestamp", "managedFields", "ownerReferences", "generation"):
             metadata.pop(field, None)
-        if self.arguments.get("dry-run") in ("client", "server"):
-            return (
-                f"{_name(kind, metadata['name'])} {'serverside-applied' if server_side else 'created'} ({self.arguments.get('dry-run')} dry run)",
-                "",
-            )
+        name = _name_of(obj)
+        if (dry_run := self.arguments.get("dry-run")) in ("client", "server"):
+            return f"{name} {'serverside-applied' if server_side else 'created'} ({dry_run} dry run)", ""
         done, error = self.api.apply({**obj, "metadata": metadata})
         if error:
             return "", f'Error from server {error.partition(": ")[0]}: error when creating "{file}": {error.partition(": ")[2]}'
-        return f"{_name(kind, metadata['name'])} {'serverside-applied' if server_side else done}", ""
+        return f"{name} {'serverside-applied' if server_side else done}", ""
 
     # ---- get ----
 
@@ -192,24 +190,17 @@ class _Command:
 
     def _list(self, kind: Kind) -> list[Object]:
         namespace = "" if self.arguments.on("all-namespaces") or not kind.namespaced else self.namespace
-        path = path_of(kind, namespace or None)
         selection = Selection(kind, self.arguments.get("selector"), self.arguments.get("field-selector"))
-        objects = [{"apiVersion": kind.api_version, "kind": kind.kind, **one} for one in json.loads(self.api.request("GET", path).body)["items"]]
-        return [one for one in objects if selection(one)]
+        return list(filter(selection, self.world.store.list(self.api.cluster, kind.kind, namespace)))
 
     def get(self) -> Result:
         objects, missing = self._selected(self.arguments.words)
         errors = "".join(f"Error from server (NotFound): {one} not found\n" for one in missing)
-        if self.arguments.on("ignore-not-found"):
-            errors = ""
         one_named = len(self.arguments.words) > 1 or "/" in self.arguments.words[0]
         form, _, template = self.arguments.get("output").partition("=")
         document = objects[0] if one_named and len(objects) == 1 else {"apiVersion": "v1", "kind": "List", "items": objects}
         if not objects and (missing or form not in ("json", "yaml", "jsonpath")):
-            text, errors = (
-                "",
-                errors or ("" if missing or self.arguments.on("ignore-not-found") else f"No resources found in {self.namespace} namespace.\n"),
-            )
+            text, errors = "", errors or f"No resources found in {self.namespace} namespace.\n"
         elif form == "json":
             text = json.dumps(document, indent=4) + "\n"
         elif form == "yaml":
@@ -223,7 +214,7 @@ class _Command:
             text = options.table(rows if self.arguments.on("no-headers") else [_HEADS.get(objects[0]["kind"], ["NAME"]), *rows])
         else:
             raise KubectlError(f'error: unable to match a printer suitable for the output format "{form}"')
-        return {"code": int(bool(missing) and not self.arguments.on("ignore-not-found")), "stdout": text, "stderr": errors}
+        return {"stdout": text} if self.arguments.on("ignore-not-found") else {"code": int(bool(missing)), "stdout": text, "stderr": errors}
 
     # ---- commands that wait ----
 
@@ -299,12 +290,9 @@ class _Command:
         return found
 
 
-def _name(kind: Kind, name: str) -> str:
-    return f"{kind.singular}{f'.{kind.group}' if kind.group else ''}/{name}"
-
-
 def _name_of(obj: Object) -> str:
-    return _name(KINDS[obj["kind"]], obj["metadata"]["name"])
+    kind = KINDS[obj["kind"]]
+    return f"{kind.singular}{f'.{kind.group}' if kind.group else ''}/{obj['metadata']['name']}"
 
 
 def _plural(obj: Object) -> str:

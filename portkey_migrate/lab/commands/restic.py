@@ -16,7 +16,7 @@ from portkey_migrate.lab.world import Simulation
 _OPTIONS = ("--repo", "--password-file", "--new-password-file", "--host", "--tag", "--stdin-filename")
 
 
-def changes(argv: Sequence[str]) -> bool:
+def changes(world: Simulation, argv: Sequence[str]) -> bool:
     return argv[1] in ("init", "backup", "key")
 
 

@@ -396,7 +396,7 @@ _SHORT = {"n": "nodes", "e": "endpoints", "i": "insecure", "o": "output", "f": "
 _CHANGING = ("apply-config", "patch", "bootstrap", "etcd leave", "etcd remove-member")
 
 
-def changes(argv: Sequence[str]) -> bool:
+def changes(world: Simulation, argv: Sequence[str]) -> bool:
     return "--dry-run" not in argv and _name(list(argv[1:])) in _CHANGING
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import io
+import itertools
 import os
 import random
 import socket
@@ -69,7 +70,7 @@ class Lab:
         """`talos`: the version in the plan, which the operator of the lab has installed."""
         self._path = path
         self._thread = threading.local()
-        self._last_channel = 0
+        self.channel_numbers = itertools.count(1)
         connection = LabConnection(path, session, actor, talos)
         self._thread.connection = connection
         self.session: str = connection.hello["session"]
@@ -113,10 +114,6 @@ class Lab:
     def committed(self) -> None:
         """Reports a commit of the journal, and waits: the lab may copy the simulation and `state/` now."""
         self.connection.ask({"do": "committed"})
-
-    def next_channel(self) -> int:
-        self._last_channel += 1
-        return self._last_channel
 
     @contextlib.contextmanager
     def as_actor(self, name: str) -> Iterator[None]:
@@ -182,7 +179,7 @@ class LabTransport:
         self._lab = lab
 
     def connect(self, host: str, port: int, timeout: float) -> LabSocket:
-        chan = self._lab.next_channel()
+        chan = next(self._lab.channel_numbers)
         answer, _ = self._lab.connection.ask({"do": "open", "chan": chan, "host": host, "port": port})
         if answer.get("error"):
             raise ConnectionRefusedError(f"{host}:{port}: {answer['error']}")

@@ -123,7 +123,7 @@ class _Connection:
             self.watch, self.closing = None, True
         try:
             self._flush()
-        except (OSError, ssl.SSLError):
+        except OSError:
             self.close()
 
     # ---- private ----
@@ -148,12 +148,9 @@ class _Connection:
 
     def _flush(self) -> None:
         self.unsent += self.outgoing.read()
-        while self.unsent:
-            try:
-                sent = self.socket.send(self.unsent)
-            except BlockingIOError:
-                break
-            self.unsent = self.unsent[sent:]
+        with suppress(BlockingIOError):
+            while self.unsent:
+                self.unsent = self.unsent[self.socket.send(self.unsent) :]
         if self not in self.https_server.connections:
             return
         if self.closing and not self.unsent:

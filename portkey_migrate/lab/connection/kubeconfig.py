@@ -31,10 +31,8 @@ def cluster_without_https(world: Simulation, side: str) -> dict[str, str]:
     identifies the cluster: two names of one cluster have one CA, and a copy of a world keeps its CAs.
     """
     cluster = world.hosts.get(f"{side}.lab", side)
-    if cluster in world.environment.authorities:
-        return {"server": f"https://{side}.lab:6443", "certificate-authority-data": world.environment.authorities[cluster]}
-    authority = pem(f"{world.name} {world.seed} authority {cluster}")
-    return {"server": f"https://{side}.lab:6443", "certificate-authority-data": base64.b64encode(authority.encode()).decode()}
+    initial = base64.b64encode(pem(f"{world.name} {world.seed} authority {cluster}").encode()).decode()
+    return {"server": f"https://{side}.lab:6443", "certificate-authority-data": world.environment.authorities.get(cluster, initial)}
 
 
 def kubeconfig(world: Simulation, https: HttpsServer | None = None) -> str:
@@ -62,8 +60,7 @@ def write(world: Simulation, folder: Path, https: HttpsServer | None = None) -> 
 
 def pve_certificate(world: Simulation) -> str:
     """SHA-256 of Proxmox's certificate, as the settings pin it."""
-    digest = hashlib.sha256(f"{world.name} {world.seed} pve certificate".encode()).hexdigest().upper()
-    return ":".join(digest[n : n + 2] for n in range(0, len(digest), 2))
+    return hashlib.sha256(f"{world.name} {world.seed} pve certificate".encode()).digest().hex(":").upper()
 
 
 def _write_private(path: Path, text: str) -> None:

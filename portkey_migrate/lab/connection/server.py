@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.api.message import Request
 from portkey_migrate.lab.calls import Call, is_mutating
+from portkey_migrate.lab.commands import catalog as commands
 from portkey_migrate.lab.connection import control_api, http1, sessions
 from portkey_migrate.lab.connection.frames import Header, Unpacker, pack
-from portkey_migrate.lab.connection.sessions import Actor, Channel, ReplyDelivery, Session, finish_sleep, start_sleep
+from portkey_migrate.lab.connection.sessions import Actor, Channel, ReplyDelivery, Session, finish_sleep
 from portkey_migrate.lab.copies import CrashPoints
 from portkey_migrate.lab.machines import person
 
@@ -63,13 +64,7 @@ class Server:
     def _listen(self, path: str, accepted: Any) -> None:
         if Path(path).is_socket():  # left by a lab that was killed; `bind` refuses any other file
             Path(path).unlink()
-        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        try:
-            sock.bind(path)
-        except OSError:
-            sock.close()
-            raise
-        sock.listen(64)
+        sock = socket.create_server(path, family=socket.AF_UNIX, backlog=64)
         self.selector.register(sock, selectors.EVENT_READ, lambda: accepted(sock.accept()[0]))
 
     def control(self, path: str) -> None:
@@ -138,21 +133,17 @@ class Server:
     def serve(self) -> None:
         """Runs until a control request ends the lab."""
         while not self.quitting:
-            busy = self._running or self._actor_is_missing()
-            idle = (
-                not busy
-                and not self._ready
-                and not self.control_requests
-                and (self.points.stopped or not any(sessions.is_waiting(one) for one in self._actors()))
-            )
-            self._select((SILENCE_LIMIT if busy else None) if busy or idle else 0.0)
+            if self._running or self._actor_is_missing():
+                self._select(SILENCE_LIMIT)
+            else:
+                self._select(0.0 if self._ready or self.control_requests or self._can_advance() else None)
             if self._running or self._actor_is_missing():
                 self._check_silence()
             elif self._ready and not self.points.stopped:
                 self._answer(self._ready.pop(0))
             elif self.control_requests:
                 self._answer_control()
-            elif not self.points.stopped and any(sessions.is_waiting(one) for one in self._actors()):
+            elif self._can_advance():
                 self.advance()
 
     def close(self) -> None:
@@ -181,6 +172,9 @@ class Server:
     def _actor_is_missing(self) -> bool:
         """Whether an actor was announced and has not connected yet."""
         return any(actor.sock is None for actor in self._actors())
+
+    def _can_advance(self) -> bool:
+        return not self.points.stopped and any(map(sessions.is_waiting, self._actors()))
 
     def _check_silence(self) -> None:
         for actor in self._running:
@@ -288,7 +282,7 @@ class Server:
 
     def _do_sleep(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.until = self.world.now + max(0.0, header["seconds"])
-        start_sleep(self.world, actor, header["seconds"])
+        actor.sleep_seconds, actor.sleep_started, actor.saw_no_change = header["seconds"], self.world.now, False
 
     def _do_committed(self, actor: Actor, _: Header, __: bytes) -> None:
         self._set_answer(actor, {})
@@ -303,9 +297,9 @@ class Server:
         self._set_answer(actor, {"said": reply})
 
     def _do_open(self, actor: Actor, header: Header, _: bytes) -> None:
-        host = header["host"]
-        if self.https is not None:  # `migrate` reads kubectl's kubeconfig, but connects over this socket
-            host = next((f"{side}.lab" for side, port in self.https.ports.items() if (host, header["port"]) == ("127.0.0.1", port)), host)
+        host: str = header["host"]
+        if self.by_hand:  # `migrate` reads kubectl's kubeconfig, but connects over this socket
+            host = self.world.environment.local_addresses.get(f"{host}:{header['port']}", host)
         cluster = self.world.hosts.get(host)
         if cluster is None or host in self.world.refused_hosts:
             self._set_answer(actor, {"error": "connection refused"})
@@ -363,10 +357,7 @@ class Server:
     def _do_run(self, actor: Actor, header: Header, _: bytes) -> None:
         actor.until = self.world.now + header["timeout"]
         actor.call = self._new_call(actor, "run", header)
-        changes = self.world.changing_commands.get(header["argv"][0])
-        actor.call.mutating = changes is not None and changes(self.world, header["argv"])
-        if actor.call.mutating:
-            finish_sleep(self.world, actor)
+        actor.call.mutating = commands.changes(self.world, header["argv"])
         self.world.send(actor.call)
 
 

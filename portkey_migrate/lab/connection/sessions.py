@@ -84,12 +84,6 @@ def _result(body: bytes) -> Any:
     return content
 
 
-def start_sleep(world: Simulation, actor: Actor, seconds: float) -> None:
-    """An actor begins to sleep. This ends its previous sleep."""
-    finish_sleep(world, actor)
-    actor.sleep_seconds, actor.sleep_started, actor.saw_no_change = seconds, world.now, False
-
-
 def record_read(world: Simulation, actor: Actor, place: str, body: bytes) -> None:
     """An actor has read something. If that has changed during its sleep, the sleep counts."""
     previous = actor.last_seen.get(place)
@@ -179,7 +173,7 @@ class ReplyDelivery:
             body = b""
             if call.response is not None and "refused" not in call.note:
                 reply = call.response
-                body = reply["body"] if isinstance(reply["body"], bytes) else str(reply["body"]).encode()
+                body = reply["body"].encode()
             place = f"{call.request['address']} {call.request['host']}{call.request['path']}"
             record_read(self.world, actor, place, f"{reply['status']}".encode() + body)
             self.set_answer(actor, {key: reply[key] for key in ("status", "headers", "certificate", "error")}, body)
@@ -193,9 +187,7 @@ class ReplyDelivery:
         if session is not None and call.kind == "run":
             call.response = None  # its answer, if there was one, is lost
             self._return_result(call, session.actors.get(call.actor))
-            return
-        channel = session.channels.get(call.channel) if session is not None else None
-        if session is not None and channel is not None:
+        elif session is not None and (channel := session.channels.get(call.channel)):
             channel.end = "reset"
             self._notify_readers(session, channel)
 

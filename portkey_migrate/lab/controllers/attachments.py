@@ -9,7 +9,7 @@ import hashlib
 import math
 from collections.abc import Iterable
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, items_at, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, items_at, key_of
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.storage.volumes import DRIVER, claims, image_of, volume_of, volume_users
 from portkey_migrate.lab.world import Simulation
@@ -26,8 +26,7 @@ class VolumeReports(Controller):
     name = REPORTS_CONTROLLER
     kinds = frozenset({"Pod", "Node"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         node = obj["metadata"]["name"] if kind == "Node" else obj["spec"].get("nodeName", "")
         if node and (kind == "Node" or claims(obj)):
             yield (node,), next_report(self.cluster, node, world.now) - world.now
@@ -82,8 +81,7 @@ class Attachments(Controller):
         super().__init__(cluster)
         self.attach_at: dict[str, float] = {}  # attachment → time at which it is attached
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Pod":
             if claims(obj):
                 yield ("pod", *key_of(obj)), 0.02

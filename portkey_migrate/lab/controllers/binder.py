@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import hashlib
 import json
+import uuid
 from collections.abc import Iterable
 from typing import cast
 
 from portkey_migrate.lab.api.admission import pod_refusal
 from portkey_migrate.lab.api.fields import amount
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of
 from portkey_migrate.lab.objects.store import Object, Writer
 from portkey_migrate.lab.storage.ceph import POOL
 from portkey_migrate.lab.storage.folders import Folder, place
@@ -44,8 +45,7 @@ class Binder(Controller):
         super().__init__(cluster)
         self.provision_at: dict[Key, float] = {}  # claim → time at which its volume exists
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "PersistentVolume":
             if new is None:
                 self._delete_image(world, obj)
@@ -145,9 +145,8 @@ class Binder(Controller):
         namespace, name = key[1], key[2]
         volume = dynamic_volume(world, claim, storage_class)
         item = "" if name.startswith("volsync-") else f"{namespace}/{name}"
-        world.ceph.create_image(
-            world, POOL, volume["spec"]["csi"]["volumeAttributes"]["imageName"], int(amount(_requested_size(claim))), item, content
-        )
+        size = int(amount(volume["spec"]["capacity"]["storage"]))
+        world.ceph.create_image(world, POOL, volume["spec"]["csi"]["volumeAttributes"]["imageName"], size, item, content)
         created = self.create(world, "PersistentVolume", volume)
         if created is not None:
             self.bind(world, claim, created)
@@ -183,7 +182,7 @@ class Binder(Controller):
 def dynamic_volume(world: Simulation, claim: Object, storage_class: Object) -> Object:
     """A volume as ceph-csi's provisioner creates it."""
     digest = hashlib.sha256(f"{world.seed}:{claim['metadata']['uid']}".encode()).hexdigest()
-    image = f"{digest[:8]}-{digest[8:12]}-{digest[12:16]}-{digest[16:20]}-{digest[20:32]}"
+    image = uuid.UUID(digest[:32])
     attributes = {
         "clusterID": "rook-ceph",
         "imageFeatures": "layering",
@@ -202,10 +201,6 @@ def dynamic_volume(world: Simulation, claim: Object, storage_class: Object) -> O
         "controllerExpandSecretRef": {"name": "rook-csi-rbd-provisioner", "namespace": "rook-ceph"},
     }
     return _volume(claim, storage_class, {"csi": csi})
-
-
-def _requested_size(claim: Object) -> str:
-    return str(claim["spec"]["resources"]["requests"]["storage"])
 
 
 def _data_source(claim: Object) -> Object:
@@ -235,7 +230,7 @@ def _fits(volume: Object, claim: Object) -> bool:
     if ref and not _is_reserved_for(volume, claim):
         return False
     same = spec.get("storageClassName", "") == (claim["spec"].get("storageClassName") or "")
-    return same and amount(spec["capacity"]["storage"]) >= amount(_requested_size(claim))
+    return same and amount(spec["capacity"]["storage"]) >= amount(claim["spec"]["resources"]["requests"]["storage"])
 
 
 # ---- volumes that are folders ----
@@ -273,8 +268,7 @@ class FolderVolumes(Controller):
     provisioner = ""  # as StorageClasses name it
     kinds = frozenset({"PersistentVolume", "PersistentVolumeClaim"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is None:
             return
         if kind == "PersistentVolumeClaim" and not is_bound(obj):

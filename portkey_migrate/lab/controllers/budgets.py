@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import quota_names, used_amounts
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, labels_match, new_or_old, owner_name
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, labels_match, owner_name
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
@@ -21,8 +21,7 @@ class DisruptionBudgets(Controller):
     name = "disruption-controller"
     kinds = frozenset({"PodDisruptionBudget", "Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "PodDisruptionBudget":
             if new is not None:
                 yield key_of(obj), 0.02
@@ -30,10 +29,10 @@ class DisruptionBudgets(Controller):
         for budget in self.list(world, "PodDisruptionBudget", obj["metadata"]["namespace"]):
             yield key_of(budget), 0.02
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         budget = self.get(world, "PodDisruptionBudget", *key)
         if budget is None or not is_active(budget):
-            return None
+            return
         selector = (budget["spec"].get("selector") or {}).get("matchLabels")
         pods = [one for one in self.list(world, "Pod", key[0]) if labels_match(one["metadata"].get("labels", {}), selector)]
         live = [one for one in pods if is_active(one)]
@@ -50,7 +49,6 @@ class DisruptionBudgets(Controller):
         }
         if status != {field: budget.get("status", {}).get(field) for field in status} or budget["status"].get("disruptedPods"):
             self.replace(world, {**budget, "status": status})
-        return None
 
     def _expected(self, world: Simulation, namespace: str, live: list[Object]) -> int:
         """The replicas of the Pods' controllers, not the number of existing Pods."""
@@ -80,8 +78,7 @@ class Quotas(Controller):
     name = "resourcequota-controller"
     kinds = frozenset(kind.kind for kind in KINDS.values() if kind.namespaced and kind.stored)
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ResourceQuota":
             counting = [obj]
         elif old is None or new is None:
@@ -92,11 +89,10 @@ class Quotas(Controller):
         for quota in counting:
             yield key_of(quota), world.rng(f"{self.cluster}/quotas").uniform(0.007, 0.015)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         quota = self.get(world, "ResourceQuota", *key)
         if quota is None:
-            return None
+            return
         hard = quota["spec"].get("hard", {})
         status: Object = {"hard": dict(hard), "used": used_amounts(world.store, self.cluster, quota)}
         self.set_status(world, quota, status)
-        return None

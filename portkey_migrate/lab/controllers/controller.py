@@ -8,6 +8,7 @@ their names.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.lab.objects.store import AlreadyExistsError, NotFoundError, Object, Writer, timestamp
@@ -31,8 +32,8 @@ class Controller:
         self.name = f"{cluster}/{self.name}"  # in the simulation
         self.due: dict[Key, float] = {}
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        """The keys that a change concerns, each with the seconds after which it is due."""
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        """The keys that a change concerns, each with the seconds after which it is due. `obj`: the new object, or the one that was deleted."""
         raise NotImplementedError
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
@@ -45,7 +46,7 @@ class Controller:
 
     def notice(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> None:
         """Adds the keys of a change of one of its kinds, and has the controller woken when the first one is due."""
-        for key, later in self.affected_keys(world, kind, old, new):
+        for key, later in self.affected_keys(world, kind, new or old or {}, old, new):
             self.enqueue(key, world.now + later)
         if self.due:
             world.wake(self.name, min(self.due.values()))
@@ -105,21 +106,12 @@ class Controller:
 
     def delete(self, world: Simulation, obj: Object, grace: int | None = None) -> None:
         metadata = obj["metadata"]
-        try:
+        with suppress(NotFoundError):
             world.store.delete(self.cluster, obj["kind"], metadata.get("namespace", ""), metadata["name"], self.by, uid=metadata["uid"], grace=grace)
-        except NotFoundError:
-            return
 
 
 def key_of(obj: Object) -> Key:
     return (obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
-
-
-def new_or_old(old: Object | None, new: Object | None) -> Object:
-    """The new object of a change, or the old one if it was deleted."""
-    out = new if new is not None else old
-    assert out is not None  # noqa: S101 (a change has at least one side)
-    return out
 
 
 def is_active(obj: Object | None) -> bool:

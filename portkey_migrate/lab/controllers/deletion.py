@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, has_ended
 from portkey_migrate.lab.storage.volumes import claims
@@ -28,7 +28,7 @@ class Namespaces(Controller):
     name = "namespace-controller"
     kinds = frozenset({"Namespace"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None and "deletionTimestamp" in new["metadata"] and (old is None or "deletionTimestamp" not in old["metadata"]):
             yield (new["metadata"]["name"],), _FIRST_DELAY
 
@@ -57,30 +57,28 @@ class GarbageCollector(Controller):
     name = "generic-garbage-collector"
     kinds = frozenset(kind.kind for kind in KINDS.values() if kind.stored)
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         metadata = obj["metadata"]
         if new is None and metadata["uid"] in world.store.children[self.cluster]:
-            yield ("owner", metadata["uid"]), self._delay(world)
+            yield (metadata["uid"],), self._delay(world)
         for owner in metadata.get("ownerReferences", ()):
             if owner["kind"] not in KINDS:
                 continue
             owner_namespace = metadata.get("namespace", "") if KINDS[owner["kind"]].namespaced else ""
             owner_object = world.store.objects[self.cluster][owner["kind"]].get((owner_namespace, owner["name"]))
             if old is None and (owner_object is None or owner_object["metadata"]["uid"] != owner["uid"]):
-                yield ("owner", owner["uid"]), self._delay(world)  # created without an existing owner
+                yield (owner["uid"],), self._delay(world)  # created without an existing owner
 
     def _delay(self, world: Simulation) -> float:
         return world.rng(f"{self.cluster}/garbage").uniform(0.02, 0.1)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
-        for child in self._children(world, key[1]):
-            owners = [one for one in child["metadata"].get("ownerReferences", ()) if one["uid"] != key[1]]
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
+        for child in self._children(world, key[0]):
+            owners = [one for one in child["metadata"].get("ownerReferences", ()) if one["uid"] != key[0]]
             if owners:
                 self.replace(world, {**child, "metadata": {**child["metadata"], "ownerReferences": owners}})
             elif "deletionTimestamp" not in child["metadata"]:
                 self.delete(world, child)
-        return None
 
     def _children(self, world: Simulation, uid: str) -> list[Object]:
         keys = sorted(world.store.children[self.cluster].get(uid, ()))
@@ -93,8 +91,7 @@ class Protection(Controller):
     name = "pvc-protection-controller"
     kinds = frozenset({"PersistentVolumeClaim", "PersistentVolume", "Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         metadata = obj["metadata"]
         if kind == "Pod":
             for claim in claims(obj) if new is None or has_ended(new) else ():
@@ -102,11 +99,11 @@ class Protection(Controller):
         elif new is not None and "deletionTimestamp" in metadata:
             yield (kind, metadata.get("namespace", ""), metadata["name"]), 0.03
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         kind, namespace, name = key
         obj = self.get(world, kind, namespace, name)
         if obj is None or "deletionTimestamp" not in obj["metadata"]:
-            return None
+            return
         if kind == "PersistentVolume":
             in_use, finalizer = obj.get("status", {}).get("phase") == "Bound", "kubernetes.io/pv-protection"
         else:
@@ -114,7 +111,6 @@ class Protection(Controller):
         if not in_use:
             finalizers = [one for one in obj["metadata"].get("finalizers", ()) if one != finalizer]
             self.replace(world, {**obj, "metadata": {**obj["metadata"], "finalizers": finalizers}})
-        return None
 
     def _is_used(self, world: Simulation, namespace: str, name: str) -> bool:
         """A Pod without a node uses nothing (measured)."""

@@ -10,10 +10,10 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of, labels_match, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of, labels_match
 from portkey_migrate.lab.objects.store import Object
 
 if TYPE_CHECKING:
@@ -32,8 +32,7 @@ class EndpointSlices(Controller):
     name = "endpointslice-controller"
     kinds = frozenset({"Service", "Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Service":
             selects_others = old is not None and new is not None and old["spec"].get("selector") != new["spec"].get("selector")
             yield key_of(obj), 0.02 + (world.latency("endpoints", self.cluster) if selects_others else 0.0)
@@ -45,11 +44,11 @@ class EndpointSlices(Controller):
             if any(labels_match(pod["metadata"].get("labels", {}), service["spec"].get("selector")) for pod in (old, new) if pod is not None):
                 yield key_of(service), world.latency("endpoints", self.cluster)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         service = self.get(world, "Service", *key)
         is_stuck = (self.cluster, *key) in world.environment.stuck_services
         if service is None or not is_active(service) or not service["spec"].get("selector") or is_stuck:
-            return None
+            return
         pods = [
             pod
             for pod in self.list(world, "Pod", key[0])
@@ -68,7 +67,6 @@ class EndpointSlices(Controller):
             self.create_owned(world, service, "EndpointSlice", metadata, addressType="IPv4", endpoints=endpoints, ports=ports)
         elif current.get("endpoints") != endpoints or current.get("ports") != ports:
             self.replace(world, {**current, "endpoints": endpoints, "ports": ports})
-        return None
 
 
 def service_backends(world: Simulation, cluster: str, namespace: str, name: str, port: Object) -> tuple[str, ...]:
@@ -193,8 +191,7 @@ class IngressController(Controller):
         self.is_down = False  # it has no Pods, so nothing answers
         self.ignores_changes = False  # it loads no new configuration
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Ingress" and old is not None and new is not None and settings_of(old) == settings_of(new):
             return  # its own status: nothing to load
         if kind == "Secret" and obj.get("type") != "kubernetes.io/tls":
@@ -202,14 +199,13 @@ class IngressController(Controller):
         delay = world.latency("ingress-reload", self.cluster)
         yield ("sync",), delay if world.now - self.last_sync < _SYNC_INTERVAL else min(delay, 1.2)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         if self.ignores_changes:
-            return None
+            return
         self.last_sync = now
         self.loaded = self._build_configuration(world)
         self._publish_address(world)
         world.environment.users.update(world)
-        return None
 
     def _publish_address(self, world: Simulation) -> None:
         """Writes the address into the status of each Ingress that it serves."""
@@ -224,8 +220,7 @@ class IngressController(Controller):
         return bool(ingress["spec"].get("ingressClassName") == CLASS)
 
     def location_for(self, host: str, path: str, port: int) -> Location | None:
-        """The location of the loaded configuration that serves a request."""
-        del port  # it listens on both with all its locations
+        """The location of the loaded configuration that serves a request. nginx listens on both ports with all its locations."""
         return next((one for one in self.loaded.hosts.get(host, ()) if one.match_path(path)), None)
 
     def page(self, status: int) -> tuple[str, str]:
@@ -289,6 +284,6 @@ def settings_of(ingress: Object) -> tuple[object, object]:
 def _in_matching_order(locations: list[Location]) -> list[Location]:
     """If one path of a host is a regex, all are, and the longest comes first. Else exact paths come first, then the longest prefix."""
     if any(one.regex for one in locations):
-        regexes = [Location(**{**one.__dict__, "path": "^" + one.path, "regex": True}) for one in locations]
+        regexes = [replace(one, path="^" + one.path, regex=True) for one in locations]
         return sorted(regexes, key=lambda one: (-len(one.path), one.path))
     return sorted(locations, key=lambda one: (not one.exact, -len(one.path), one.path))

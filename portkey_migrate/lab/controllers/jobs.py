@@ -13,7 +13,7 @@ from cronsim import CronSim
 
 from portkey_migrate.lab.api.admission import next_pod, refusal
 from portkey_migrate.lab.controllers import secrets
-from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, key_of, new_or_old, owner_name
+from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, key_of, owner_name
 from portkey_migrate.lab.gitops.argocd_sync import TRACKING
 from portkey_migrate.lab.objects.store import Object, has_ended, timestamp
 from portkey_migrate.lab.world import Simulation
@@ -39,8 +39,7 @@ class CronJobs(Controller):
     name = "cronjob-controller"
     kinds = frozenset({"CronJob", "Job"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "CronJob":
             if new is not None and (old is None or old["spec"] != new["spec"]):
                 yield key_of(obj), 0.02
@@ -51,9 +50,7 @@ class CronJobs(Controller):
         cronjob = self.get(world, "CronJob", *key)
         if cronjob is None or not is_active(cronjob):
             return None
-        jobs = sorted(
-            (one for one in self.list(world, "Job", key[0]) if owner_name(one, "CronJob") == key[1]), key=lambda one: one["metadata"]["name"]
-        )
+        jobs = [job for job in self.list(world, "Job", key[0]) if owner_name(job, "CronJob") == key[1]]  # by name, so the oldest is first
         for one in [one for one in jobs if _is_complete(one)][:-_KEPT]:
             self.delete(world, one)
         if cronjob["spec"].get("suspend"):
@@ -91,8 +88,7 @@ class Jobs(Controller):
         super().__init__(cluster)
         self.ends_at: dict[str, float] = {}  # uid of a Pod → when its program ends
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Pod":
             job = self.get(world, "Job", obj["metadata"]["namespace"], owner_name(obj, "Job") or "")
             if job is not None and _is_handled(job):

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from portkey_migrate.lab.app_facts import is_relay, part_of
 from portkey_migrate.lab.controllers.attachments import attachment_name, is_in_use, next_report
 from portkey_migrate.lab.controllers.binder import claims_that_wait, select_node
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.nodes import nodes_that_fit
 from portkey_migrate.lab.network.connections import reaches_entrance
 from portkey_migrate.lab.objects.store import Object, has_ended, timestamp
@@ -37,8 +37,7 @@ class Kubelets(Controller):
         self.pods_started = 0
         self.pulled: dict[str, set[str]] = {}  # node → images that it has
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Pod":
             yield from self._keys_of_pod(world, old, new)
         elif kind == "Node":
@@ -157,7 +156,7 @@ class Kubelets(Controller):
         found = (volume_of(world, self.cluster, pod["metadata"]["namespace"], claim) for claim in claims(pod))
         volumes = [one for one in found if one is not None]
         free, message = nodes_that_fit(pod, volumes, nodes, self.list(world, "Pod"), lambda name: (self.cluster, name) not in silent)
-        unbound = not self.mounts.claims_are_bound(world, pod)
+        unbound = not all(is_bound(self.get(world, "PersistentVolumeClaim", pod["metadata"]["namespace"], claim)) for claim in claims(pod))
         if free and (waiting := claims_that_wait(world, self.cluster, pod)):
             select_node(world, self.cluster, waiting, self._choose_node(world, pod, free))
             return None  # its claims wake it
@@ -250,10 +249,6 @@ class Mounts:
     def __init__(self, cluster: str) -> None:
         self.cluster = cluster
         self.mapping: dict[tuple[str, str], float] = {}  # node, volume → time at which the image is mapped
-
-    def claims_are_bound(self, world: Simulation, pod: Object) -> bool:
-        namespace = pod["metadata"]["namespace"]
-        return all(is_bound(world.store.get(self.cluster, "PersistentVolumeClaim", namespace, claim)) for claim in claims(pod))
 
     def next_attempt(self, world: Simulation, now: float, pod: Object) -> float | None:
         """When to try again before the Pod can start; None if all volumes are mounted."""

@@ -15,7 +15,7 @@ from decimal import Decimal
 from typing import Any
 
 from portkey_migrate.lab.api.fields import amount
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of
 from portkey_migrate.lab.objects.store import Object, has_ended
 from portkey_migrate.lab.world import Simulation
 
@@ -66,8 +66,8 @@ class NodeLifecycle(Controller):
         super().__init__(cluster)
         self.orphaned: dict[str, float] = {}  # deleted node → time at which its Pods are deleted
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        yield key_of(new_or_old(old, new)), 0.1
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        yield key_of(obj), 0.1
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         node = self.get(world, "Node", *key)

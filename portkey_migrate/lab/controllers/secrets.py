@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.lab.app_facts import part_of
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, updated_conditions
 from portkey_migrate.lab.initial_objects import make, secret_value
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Object, Writer, timestamp
@@ -25,8 +25,7 @@ class ExternalSecrets(Controller):
     name = "external-secrets"
     kinds = frozenset({"ExternalSecret", "Secret"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ExternalSecret":
             if new is not None:
                 yield key_of(obj), world.rng(f"{self.cluster}/external-secrets").uniform(0.1, 1.0)

@@ -145,16 +145,15 @@ class Traefik(IngressController):
         super().__init__(cluster)
         self.routers: tuple[Router, ...] = ()
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        for key, _ in super().affected_keys(world, kind, old, new):
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        for key, _ in super().affected_keys(world, kind, obj, old, new):
             yield key, max(world.latency("traefik", self.cluster), self.last_sync + THROTTLE - world.now)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         before, last_sync = (self.loaded, self.routers), self.last_sync
         super().handle_key(world, now, key)
         if (self.loaded, self.routers) == before:
             self.last_sync = last_sync  # nothing to load, so the next change does not wait
-        return None
 
     def location_for(self, host: str, path: str, port: int) -> Location | None:
         return next((one for one in self.routers if port in one.ports and rule_matches(one.rule, host, path)), None)

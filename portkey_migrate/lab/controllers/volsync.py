@@ -16,11 +16,11 @@ from datetime import datetime
 
 from portkey_migrate.lab.api.admission import start_refusal
 from portkey_migrate.lab.controllers import jobs
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, new_or_old, owner_reference, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, key_of, owner_reference, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Object, Writer, timestamp
 from portkey_migrate.lab.storage.records import Records
-from portkey_migrate.lab.storage.restic import Backup
+from portkey_migrate.lab.storage.restic import Backup, Repository
 from portkey_migrate.lab.storage.volumes import image_of, volume_of
 from portkey_migrate.lab.world import Simulation
 
@@ -57,8 +57,7 @@ class VolSync(Controller):
         self.runs: dict[Key, Run] = {}
         self.clean_up_at: dict[Key, float] = {}
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind in (_SOURCE, _DESTINATION):
             if new is None:
                 self._forget(world, (kind, *key_of(obj)))
@@ -81,7 +80,9 @@ class VolSync(Controller):
         if status.get("lastSyncStartTime"):
             return self._continue(world, now, key, replication)
         if condition["reason"] == "CleaningUp":
-            return self._clean_up(world, now, key, replication)
+            if now < self.clean_up_at.get(key, 0.0):
+                return self.clean_up_at[key]
+            self._delete_temporary_objects(world, key)
         return self._start(world, now, key, replication) if self._due(replication, now) else self._wait_for_trigger(world, now, replication)
 
     # ---- phases ----
@@ -153,8 +154,7 @@ class VolSync(Controller):
             return run.until
         if pod.get("status", {}).get("phase") != "Running":
             return None  # woken by its Pod
-        path = self._repository_path(world, key, replication)
-        repository = world.volsync.repository(path)
+        repository = self._repository(world, replication)
         if repository.lock and repository.lock != self._lock_owner(key):
             # the repository is locked, by any source that uses its path (facts/volsync#one-writer-per-repository)
             return now + _RETRY_IF_LOCKED
@@ -169,17 +169,11 @@ class VolSync(Controller):
             # The Pod was evicted or deleted: the Job creates another one, and this source keeps the lock.
             run.stage, run.until = "mover", now
             return now + _BACK_OFF
-        repository = world.volsync.repository(self._repository_path(world, key, replication))
-        logs = (
-            self._back_up(world, replication, run, repository.path) if key[0] == _SOURCE else self._restore(world, key, replication, repository.path)
-        )
+        repository = self._repository(world, replication)
+        logs = self._back_up(world, replication, run, repository) if key[0] == _SOURCE else self._restore(world, key, replication, repository)
         repository.lock = ""
-        pod_status = {
-            **pod["status"],
-            "phase": "Succeeded",
-            "conditions": updated_conditions(pod, {"type": "Ready", "status": "False"}, time=timestamp(now)),
-        }
-        world.store.replace(self.cluster, "Pod", {**pod, "status": pod_status}, Writer("kubelet"))
+        status_of_pod = {"phase": "Succeeded", "conditions": updated_conditions(pod, {"type": "Ready", "status": "False"}, time=timestamp(now))}
+        world.store.replace(self.cluster, "Pod", {**pod, "status": pod["status"] | status_of_pod}, Writer("kubelet"))
         replication = self.get(world, *key) or replication
         trigger = replication["spec"].get("trigger") or {}
         # The tag is read at the end, so the backup with a tag may have begun before its request (facts/volsync#trigger-during-a-sync).
@@ -196,17 +190,9 @@ class VolSync(Controller):
         self.clean_up_at[key] = now + world.rng(f"{self.cluster}/volsync/cleans").uniform(*_CLEAN_UP_SECONDS)
         return self.clean_up_at[key]
 
-    def _clean_up(self, world: Simulation, now: float, key: Key, replication: Object) -> float | None:
-        """Removes the temporary objects of the sync, and then waits for the next trigger."""
-        if now < self.clean_up_at.get(key, 0.0):
-            return self.clean_up_at[key]
-        self.clean_up_at.pop(key, None)
-        self._delete_temporary_objects(world, key)
-        return self._start(world, now, key, replication) if self._due(replication, now) else self._wait_for_trigger(world, now, replication)
-
     def _delete_temporary_objects(self, world: Simulation, key: Key) -> None:
-        for kind, name in (("Job", _job_name(key)), ("PersistentVolumeClaim", _job_name(key)), ("VolumeSnapshot", _job_name(key))):
-            obj = self.get(world, kind, key[1], name)
+        for kind in ("Job", "PersistentVolumeClaim", "VolumeSnapshot"):
+            obj = self.get(world, kind, key[1], _job_name(key))
             if obj is not None and is_active(obj):
                 world.volsync.snapshot_contents.pop(obj.get("status", {}).get("boundVolumeSnapshotContentName", ""), None)
                 self.delete(world, obj)
@@ -248,10 +234,9 @@ class VolSync(Controller):
         """Whether the copy exists. It has the image's content from the time of the snapshot."""
         if key[0] == _DESTINATION:
             return True
-        snapshot = self.get(world, "VolumeSnapshot", key[1], _job_name(key))
-        if snapshot is None:
+        if self.get(world, "VolumeSnapshot", key[1], _job_name(key)) is None:
             self._create_copy(world, key, replication)
-            snapshot = self.get(world, "VolumeSnapshot", key[1], _job_name(key))
+        snapshot = self.get(world, "VolumeSnapshot", key[1], _job_name(key))
         if snapshot is None:
             return False
         if not snapshot.get("status", {}).get("readyToUse"):
@@ -271,11 +256,10 @@ class VolSync(Controller):
 
     # ---- restic ----
 
-    def _back_up(self, world: Simulation, source: Object, run: Run, path: str) -> str:
+    def _back_up(self, world: Simulation, source: Object, run: Run, repository: Repository) -> str:
         empty = f"{self.cluster}/{source['metadata']['namespace']}/{source['metadata']['name']}" in world.volsync.empty
         if not run.content or empty:
             return EMPTY_BACKUP_LOG
-        repository = world.volsync.repository(path)
         parent = f"using parent snapshot {repository.backups[-1].id}" if repository.backups else "no parent snapshot found, will read all files"
         saved = repository.save(world, run.content, self.cluster)
         retain = source["spec"].get("restic", {}).get("retain")
@@ -285,12 +269,12 @@ class VolSync(Controller):
         lines = [parent, "Added to the repository: 1.214 MiB (402.118 KiB stored)", f"processed {files:.0f} files, 18.402 MiB in 0:02"]
         return "\n".join([*lines, f"snapshot {saved.id} saved", "Restic completed in 4s"])
 
-    def _restore(self, world: Simulation, key: Key, destination: Object, path: str) -> str:
+    def _restore(self, world: Simulation, key: Key, destination: Object, repository: Repository) -> str:
         """Restores the newest backup into an image. Without a backup the image is empty, but the result is Successful.
 
         See facts/volsync#success-without-data.
         """
-        backups = world.volsync.repository(path).backups
+        backups = repository.backups
         now = world.now
         name = f"volsync-{key[2]}-dest-{timestamp(now).translate(str.maketrans('', '', '-:TZ'))}"
         spec = {"source": {"persistentVolumeClaimName": _job_name(key)}, "volumeSnapshotClassName": "ceph-block"}
@@ -310,9 +294,8 @@ class VolSync(Controller):
         new_status = {key: value for key, value in {**current.get("status", {}), **fields, "conditions": new_conditions}.items() if value is not None}
         self.set_status(world, current, new_status)
 
-    def _repository_path(self, world: Simulation, key: Key, replication: Object) -> str:
-        secret = self.get(world, "Secret", key[1], replication["spec"].get("restic", {}).get("repository", "")) or {}
-        return base64.b64decode(secret.get("data", {}).get("RESTIC_REPOSITORY", "")).decode() or f"/lost/{self.cluster}"
+    def _repository(self, world: Simulation, replication: Object) -> Repository:
+        return world.volsync.repository(repository_path(world, self.cluster, replication) or f"/lost/{self.cluster}")
 
     def _lock_owner(self, key: Key) -> str:
         return f"{self.cluster}/{key[1]}/{key[2]}"
@@ -324,6 +307,12 @@ _MESSAGES = {
     "WaitingForManual": "Waiting for manual trigger",
     "WaitingForSchedule": "Waiting for next scheduled synchronization",
 }
+
+
+def repository_path(world: Simulation, cluster: str, replication: Object) -> str:
+    """The path in the Secret of a ReplicationSource or a ReplicationDestination; "" without one."""
+    secret = world.store.get(cluster, "Secret", replication["metadata"]["namespace"], replication["spec"].get("restic", {}).get("repository", ""))
+    return base64.b64decode((secret or {}).get("data", {}).get("RESTIC_REPOSITORY", "")).decode()
 
 
 def _restore_log(backups: list[Backup]) -> str:

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import next_pod, pod_refusal, refusal
 from portkey_migrate.lab.api.fields import with_pod_defaults
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, updated_conditions
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.world import Simulation
@@ -38,14 +38,11 @@ class Deployments(Controller):
     name = "deployment-controller"
     kinds = frozenset({"Deployment", "ReplicaSet"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Deployment":
             yield key_of(obj), world.latency("controller", f"{self.cluster}/deployments")
-        else:
-            deployment = owner_name(obj, "Deployment")
-            if deployment:
-                yield (obj["metadata"]["namespace"], deployment), 0.01
+        elif deployment := owner_name(obj, "Deployment"):
+            yield (obj["metadata"]["namespace"], deployment), 0.01
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         deployment = self.get(world, "Deployment", *key)
@@ -143,16 +140,13 @@ class ReplicaSets(Controller):
         self.failures: dict[Key, int] = {}
         self.pods_created: dict[Key, int] = {}  # number of Pods created so far, for the next name
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ReplicaSet":
             # Its own status updates do not end its back-off.
             if old is None or new is None or old["spec"] != new["spec"]:
                 yield key_of(obj), world.latency("controller", f"{self.cluster}/replicasets")
-        else:
-            replicaset = owner_name(obj, "ReplicaSet")
-            if replicaset:
-                yield (obj["metadata"]["namespace"], replicaset), 0.01
+        elif replicaset := owner_name(obj, "ReplicaSet"):
+            yield (obj["metadata"]["namespace"], replicaset), 0.01
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         rs = self.get(world, "ReplicaSet", *key)
@@ -191,15 +185,10 @@ class ReplicaSets(Controller):
         ready_count = sum(is_ready(pod) for pod in live)
         counted = {"fullyLabeledReplicas": len(live), "readyReplicas": ready_count, "availableReplicas": ready_count}
         status: Object = {"observedGeneration": rs["metadata"]["generation"], "replicas": len(live), **{f: n for f, n in counted.items() if n}}
-        failure = {
-            "type": "ReplicaFailure",
-            "status": "True",
-            "reason": "FailedCreate",
-            "message": f'pods "{rs["metadata"]["name"]}-" is forbidden: {refused}',
-        }
-        new_conditions = updated_conditions(rs, *([failure] if refused else ()), drop=() if refused else ("ReplicaFailure",), time=timestamp(now))
-        if new_conditions:
-            status["conditions"] = new_conditions
+        if refused:
+            message = f'pods "{rs["metadata"]["name"]}-" is forbidden: {refused}'
+            failure = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": message}
+            status["conditions"] = updated_conditions(rs, failure, time=timestamp(now))
         self.set_status(world, rs, status)
 
 
@@ -213,8 +202,7 @@ class StatefulSets(Controller):
     name = "statefulset-controller"
     kinds = frozenset({"StatefulSet", "Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "StatefulSet":
             yield key_of(obj), world.latency("controller", f"{self.cluster}/statefulsets")
         elif statefulset := owner_name(obj, "StatefulSet"):
@@ -279,8 +267,7 @@ class DaemonSets(Controller):
     name = "daemonset-controller"
     kinds = frozenset({"DaemonSet", "Pod", "Node"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "DaemonSet":
             yield key_of(obj), world.latency("controller", f"{self.cluster}/daemonsets")
         elif kind == "Node":

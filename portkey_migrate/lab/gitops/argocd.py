@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, new_or_old, owner_name, owner_reference
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, owner_name, owner_reference
 from portkey_migrate.lab.gitops.argocd_sync import (
     FINALIZER,
     NAMESPACE,
@@ -65,9 +65,9 @@ class Applications(Controller):
         self.refresh_until: dict[str, float] = {}
         self.last_self_heal: dict[str, tuple[int, float]] = {}  # app → number of its last self-heal, time at which that sync ended
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Application":
-            yield (new_or_old(old, new)["metadata"]["name"],), 0.02
+            yield (obj["metadata"]["name"],), 0.02
             return
         apps = {one["metadata"].get("annotations", {}).get(TRACKING, "").partition(":")[0] for one in (old, new) if one is not None}
         for app in sorted(apps - {""}):
@@ -113,13 +113,8 @@ class Applications(Controller):
         if manifests is None:
             return [], f"Failed to load target state: {source['path']}: app path does not exist"
         namespace = app["spec"]["destination"]["namespace"]
-        tracked_objects = [
-            one
-            for kind in WATCHED
-            for one in self.list(world, kind, namespace)
-            if one["metadata"].get("annotations", {}).get(TRACKING, "").startswith(f"{name}:")
-        ]
-        return compare(name, manifests, namespace, lambda *at: self.get(world, *at), tracked_objects), ""
+        objects = (obj for kind in WATCHED for obj in self.list(world, kind, namespace))
+        return compare(name, manifests, namespace, lambda *at: self.get(world, *at), objects), ""
 
     def _write_status(self, world: Simulation, now: float, app: Object, resources: list[Resource], error: str) -> Object:
         """Writes the status if it has changed; `reconciledAt` changes only with it."""
@@ -282,8 +277,7 @@ class ApplicationSets(Controller):
     name = "argocd-applicationset-controller"
     kinds = frozenset({"ApplicationSet", "Application"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "ApplicationSet":
             yield (obj["metadata"]["name"],), 0.03
             return
@@ -293,10 +287,10 @@ class ApplicationSets(Controller):
             # A deleted Application is created again after its cascading deletion (measured: 5.3 s with its Namespace).
             yield (appset,), delay if new is not None else 0.5
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         appset = self.get(world, "ApplicationSet", NAMESPACE, key[0])
         if appset is None or not is_active(appset):
-            return None
+            return
         policy = appset["spec"].get("syncPolicy", {})
         mode = policy.get("applicationsSync", "sync")
         expected = {application["metadata"]["name"]: application for application in self._render(world, appset)}
@@ -310,7 +304,6 @@ class ApplicationSets(Controller):
             for application in list(self.list(world, "Application", NAMESPACE)):
                 if owner_name(application, "ApplicationSet") == key[0] and application["metadata"]["name"] not in expected and is_active(application):
                     self.delete(world, application)
-        return None
 
     def _render(self, world: Simulation, appset: Object) -> Iterable[Object]:
         keeps_resources = appset["spec"].get("syncPolicy", {}).get("preserveResourcesOnDeletion")

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.lab.controllers.controller import Controller, is_active
 from portkey_migrate.lab.environment import with_server_defaults
+from portkey_migrate.lab.initial_objects import make
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.world import Simulation
@@ -45,17 +46,9 @@ class Resource(NamedTuple):
 
     def line(self) -> Object:
         """The line for status.resources, without `hook` and similar fields."""
-        kind = KINDS[self.kind]
-        out: Object = {"kind": self.kind, "name": self.name, "status": self.status, "version": kind.version}
-        if kind.group:
-            out["group"] = kind.group
-        if self.namespace:
-            out["namespace"] = self.namespace
-        if self.health:
-            out["health"] = {"status": self.health}
-        if self.prune:
-            out["requiresPruning"] = True
-        return out
+        kind, health = KINDS[self.kind], self.health and {"status": self.health}
+        fields = {**self.selector, "status": self.status, "version": kind.version, "health": health, "requiresPruning": self.prune}
+        return {name: value for name, value in fields.items() if value}
 
     @property
     def selector(self) -> Object:
@@ -95,9 +88,9 @@ def with_tracking(app: str, manifest: Object, namespace: str) -> Object:
 
 
 def compare(
-    app: str, manifests: Iterable[Object], namespace: str, live: Callable[[str, str, str], Object | None], tracked_objects: Iterable[Object]
+    app: str, manifests: Iterable[Object], namespace: str, live: Callable[[str, str, str], Object | None], objects: Iterable[Object]
 ) -> list[Resource]:
-    """All resources of an app, in the order of a sync. `tracked_objects`: live objects with the app's tracking annotation."""
+    """All resources of an app, in the order of a sync. `objects`: the live ones in its namespace; those with its tracking annotation count."""
     out: list[Resource] = []
     in_git: set[tuple[str, str, str]] = set()
     for manifest in manifests:
@@ -108,7 +101,7 @@ def compare(
         current = live(*ref)
         in_sync = current is not None and is_active(current) and contains(current, desired)
         out.append(Resource(*ref, "Synced" if in_sync else "OutOfSync", health(current, ref[0]), prune=False, desired=desired))
-    for one in tracked_objects:
+    for one in objects:
         ref = (one["kind"], one["metadata"].get("namespace", ""), one["metadata"]["name"])
         is_tracked = one["metadata"].get("annotations", {}).get(TRACKING) == tracking_id(app, *ref)
         if is_tracked and ref not in in_git:
@@ -160,22 +153,17 @@ def apply(
     results: list[Object] = []
     failed: list[str] = []
     for one in resources:
-        result: Object = {**one.selector, "version": KINDS[one.kind].version, "syncPhase": "Sync"}
+        name = f"{KINDS[one.kind].singular}/{one.name}"
+        status, message = "Synced", f"{name} serverside-applied"
         if dry:
-            results.append({**result, "status": "Synced", "message": f"{KINDS[one.kind].singular}/{one.name} created (dry run)"})
-            continue
-        error = _prune(world, controller, one, prune=prune) if one.prune else _apply(world, controller, one, options)
-        if error:
+            message = f"{name} created (dry run)"
+        elif one.prune and prune:
+            _prune(world, controller, one)
+            status = "Pruned"
+        elif not one.prune and (error := _apply(world, controller, one, options)):
             failed.append(error)
-            results.append({**result, "status": "SyncFailed", "message": error})
-        else:
-            results.append(
-                {
-                    **result,
-                    "status": "Pruned" if one.prune and prune else "Synced",
-                    "message": f"{KINDS[one.kind].singular}/{one.name} serverside-applied",
-                }
-            )
+            status, message = "SyncFailed", error
+        results.append({**one.selector, "version": KINDS[one.kind].version, "syncPhase": "Sync", "status": status, "message": message})
     return results, failed
 
 
@@ -187,9 +175,7 @@ def _apply(world: Simulation, controller: Controller, one: Resource, options: It
     if one.namespace and controller.get(world, "Namespace", "", one.namespace) is None:
         if "CreateNamespace=true" not in options:
             return f'namespaces "{one.namespace}" not found'
-        controller.create(
-            world, "Namespace", with_server_defaults(world, controller.cluster, {"kind": "Namespace", "metadata": {"name": one.namespace}})
-        )
+        make(world, controller.cluster, {"kind": "Namespace", "metadata": {"name": one.namespace}}, controller.by)
     live = controller.get(world, one.kind, one.namespace, one.name)
     if live is None:
         created = controller.create(world, one.kind, with_server_defaults(world, controller.cluster, manifest))
@@ -200,9 +186,7 @@ def _apply(world: Simulation, controller: Controller, one: Resource, options: It
     return ""
 
 
-def _prune(world: Simulation, controller: Controller, one: Resource, *, prune: bool) -> str:
+def _prune(world: Simulation, controller: Controller, one: Resource) -> None:
     live = controller.get(world, one.kind, one.namespace, one.name)
-    if live is None or not prune or "Prune=false" in live["metadata"].get("annotations", {}).get(OPTIONS, ""):
-        return ""
-    controller.delete(world, live)
-    return ""
+    if live is not None and "Prune=false" not in live["metadata"].get("annotations", {}).get(OPTIONS, ""):
+        controller.delete(world, live)

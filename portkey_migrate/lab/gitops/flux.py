@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import reduce
 from typing import Any, NamedTuple, cast
 
 from portkey_migrate.lab.api.message import Refused
 from portkey_migrate.lab.api.rules import validate, with_defaults
 from portkey_migrate.lab.api.updates import field_paths
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, updated_conditions
+from portkey_migrate.lab.commands.command_line import seconds
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, updated_conditions
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import overlay
 from portkey_migrate.lab.objects.kinds import KINDS
-from portkey_migrate.lab.objects.store import Object, timestamp
+from portkey_migrate.lab.objects.store import Object, merge_patch, timestamp
 from portkey_migrate.lab.platform import releases
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.home_manifests import by_helm, manifests
@@ -26,12 +28,6 @@ NAMESPACE = "flux-system"
 FINALIZER = "finalizers.fluxcd.io"
 GROUP = "kustomize.toolkit.fluxcd.io"
 REQUESTED = "reconcile.fluxcd.io/requestedAt"
-_SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0}
-
-
-def seconds(duration: str) -> float:
-    """A duration as in `interval: 1h30m0s`."""
-    return sum(float(number) * _SECONDS[unit] for number, unit in re.findall(r"([\d.]+)([hms])", duration))
 
 
 def requests(obj: Object) -> tuple[object, ...]:
@@ -83,7 +79,7 @@ class GitRepositories(Controller):
         super().__init__(cluster)
         self.artifacts: dict[str, Artifact] = {}  # name of the GitRepository → what it has fetched
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None and (old is None or requests(old) != requests(new)):
             yield key_of(new), world.latency("flux", f"{self.cluster}/source")
 
@@ -98,23 +94,16 @@ class GitRepositories(Controller):
         folders, previous = git.revisions.get(branch), self.artifacts.get(key[1])
         if previous is not None and previous.folders is folders:  # no new commit
             return now + seconds(repository["spec"]["interval"])
-        commit = git.commit(branch)
-        revision = f"{branch}@sha1:{commit}"
-        if folders is not None:
-            self.artifacts[key[1]] = Artifact(revision, folders)
-        ready = {"type": "Ready", "status": "True", "reason": "Succeeded", "message": f"stored artifact for revision '{revision}'"}
-        if not commit:
-            ready |= {
-                "status": "False",
-                "reason": "GitOperationFailed",
-                "message": f"failed to checkout and determine revision: '{branch}' not found",
-            }
-        status = {
-            **repository.get("status", {}),
-            **({"artifact": {"revision": revision}} if commit else {}),
-            "conditions": updated_conditions(repository, ready, time=timestamp(now)),
-            "observedGeneration": repository["metadata"]["generation"],
-        }
+        status = {**repository.get("status", {}), "observedGeneration": repository["metadata"]["generation"]}
+        if commit := git.commit(branch):
+            revision = f"{branch}@sha1:{commit}"
+            status["artifact"] = {"revision": revision}
+            if folders is not None:
+                self.artifacts[key[1]] = Artifact(revision, folders)
+            ready = {"status": "True", "reason": "Succeeded", "message": f"stored artifact for revision '{revision}'"}
+        else:
+            ready = {"status": "False", "reason": "GitOperationFailed", "message": f"failed to checkout and determine revision: '{branch}' not found"}
+        status["conditions"] = updated_conditions(repository, {"type": "Ready", **ready}, time=timestamp(now))
         self.set_status(world, repository, status)
         return now + seconds(repository["spec"]["interval"])
 
@@ -141,8 +130,7 @@ class Kustomizations(Controller):
         self.applied: dict[str, Object] = {}  # id of an object → its last manifest, as the API server remembers the fields of an apply
         self.versions: dict[str, str] = {}  # id of an object → its resourceVersion after that
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Kustomization":
             if new is not None and (old is None or requests(old) != requests(new)):
                 yield key_of(obj), world.latency("flux", self.cluster)
@@ -158,17 +146,14 @@ class Kustomizations(Controller):
         status: Object = {"observedGeneration": kustomization["metadata"]["generation"]}
         source = cast("GitRepositories", world.controllers[f"{self.cluster}/{GitRepositories.name}"])
         artifact = source.artifacts.get(kustomization["spec"]["sourceRef"]["name"], Artifact("", {}))
-        revision = artifact.revision
+        status["lastAttemptedRevision"] = revision = artifact.revision
         try:
             inventory = self._apply_all(world, kustomization, artifact)
             status |= {"lastAppliedRevision": revision, "inventory": {"entries": [{"id": one, "v": version} for one, version in inventory.items()]}}
             ready = {"status": "True", "reason": "ReconciliationSucceeded", "message": f"Applied revision: {revision}"}
         except ApplyError as error:
             ready = {"status": "False", "reason": "ReconciliationFailed", "message": str(error)}
-        status |= {
-            "lastAttemptedRevision": revision,
-            "conditions": updated_conditions(kustomization, {"type": "Ready", **ready}, time=timestamp(now)),
-        }
+        status["conditions"] = updated_conditions(kustomization, {"type": "Ready", **ready}, time=timestamp(now))
         if requested := kustomization["metadata"].get("annotations", {}).get(REQUESTED):
             status["lastHandledReconcileAt"] = requested
         status = {**kustomization.get("status", {}), **status}
@@ -216,7 +201,7 @@ class Kustomizations(Controller):
             if self.create(world, kind, with_server_defaults(world, self.cluster, desired)) is None:
                 raise ApplyError(f'{kind}/{namespace}/{metadata["name"]} not found: namespaces "{namespace}" not found')
         elif not any(has_mark(one, "reconcile", "disabled") or has_mark(one, "ssa", "ignore") for one in (live, desired)):
-            updated = overlay(_without_fields(live, self._fields_to_remove(live, desired), desired), desired)
+            updated = overlay(reduce(_without, self._fields_to_remove(live, desired), live), desired)
             updated = with_defaults(kind, _without_undone_managers(updated), new=False)
             try:
                 validate(KINDS[kind], updated, live)
@@ -229,11 +214,11 @@ class Kustomizations(Controller):
 
     def _fields_to_remove(self, live: Object, desired: Object) -> list[tuple[str, ...]]:
         """Fields that Git had before, and those that `kubectl` has set. A change through a subresource, such as `scale`, stays."""
-        out = list(_paths(self.applied.get(_id(desired), {})))
+        out = list(field_paths(self.applied.get(_id(desired), {})))
         for entry in live["metadata"].get("managedFields", ()):
             if _is_undone(entry):
                 out += field_paths(entry["fieldsV1"])
-        return out
+        return [path for path in out if not _has(desired, path)]  # those that are in Git stay
 
     def _prune(self, world: Simulation, kustomization: Object, in_git: Collection[str] = ()) -> None:
         """With `prune`, deletes the other objects that still belong to the Kustomization and are not protected."""
@@ -261,8 +246,7 @@ def _is_undone(entry: Object) -> bool:
 
 def _without_undone_managers(obj: Object) -> Object:
     kept = [one for one in obj["metadata"].get("managedFields", ()) if not _is_undone(one)]
-    metadata = {key: value for key, value in obj["metadata"].items() if key != "managedFields"}
-    return {**obj, "metadata": {**metadata, **({"managedFields": kept} if kept else {})}}
+    return dict(merge_patch(obj, {"metadata": {"managedFields": kept or None}}))
 
 
 def _revision(source: Object) -> str:
@@ -277,22 +261,6 @@ def _id(obj: Object) -> str:
     """As the inventory names an object: NAMESPACE_NAME_GROUP_KIND."""
     metadata = obj["metadata"]
     return f"{metadata.get('namespace', '')}_{metadata['name']}_{KINDS[obj['kind']].group}_{obj['kind']}"
-
-
-def _paths(obj: Any, front: tuple[str, ...] = ()) -> Iterable[tuple[str, ...]]:
-    if isinstance(obj, Mapping) and obj:
-        for key, value in obj.items():
-            yield from _paths(value, (*front, key))
-    elif front:
-        yield front
-
-
-def _without_fields(live: Object, removed: Iterable[tuple[str, ...]], desired: Object) -> Object:
-    """The object without these fields, apart from those that are in Git."""
-    for path in removed:
-        if not _has(desired, path):
-            live = _without(live, path)
-    return live
 
 
 def _has(obj: Any, path: tuple[str, ...]) -> bool:
@@ -322,7 +290,7 @@ class HelmReleases(Controller):
     name = "helm-controller"
     kinds = frozenset({"HelmRelease"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None and (old is None or requests(old) != requests(new)):
             yield key_of(new), world.latency("helm", f"{self.cluster}/flux")
 
@@ -334,14 +302,13 @@ class HelmReleases(Controller):
         wanted = release["spec"]["chart"]["spec"]
         chart = releases.rendered(wanted["chart"], str(wanted["version"]), objects)
         is_current = bool(revisions) and releases.content(revisions[-1])["chart"] == chart
-        if not is_current:
+        if not is_current or release["spec"].get("driftDetection", {}).get("mode") == "enabled":
             self._apply(world, objects)
+        if not is_current:
             secret = releases.secret(_name(release), key[0], len(revisions) + 1, "deployed", chart, objects, now)
             self.create(world, "Secret", secret)
             for one in revisions:
                 self.patch(world, one, {"metadata": {"labels": {"status": "superseded"}}})
-        elif release["spec"].get("driftDetection", {}).get("mode") == "enabled":
-            self._apply(world, objects)
         number = len(revisions) + (not is_current)
         message = f"Helm {'upgrade' if number > 1 else 'install'} succeeded for release {key[0]}/{_name(release)}.v{number}"
         conditions = [{"type": one, "status": "True", "reason": "InstallSucceeded", "message": message} for one in ("Ready", "Released")]

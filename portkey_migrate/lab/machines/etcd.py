@@ -142,13 +142,11 @@ class Cluster:
         if any(one.learner for one in self.members.values()):
             raise EtcdError(TOO_MANY_LEARNERS)
         member = self._new_member(name, address, learner=True)
-        member.joined = False
         self._plan(now)
         return member
 
     def promote(self, now: float, id_: str) -> None:
         """Makes a learner a voting member."""
-        self.settle(now)
         if not self.accepts_writes(now):
             raise EtcdError(TIMED_OUT)
         member = self.members.get(id_)
@@ -187,7 +185,7 @@ class Cluster:
     # ---- private ----
 
     def _new_member(self, name: str, address: str, *, learner: bool) -> Member:
-        member = Member(f"{self.rng.getrandbits(64):016x}", name, address, learner)
+        member = Member(f"{self.rng.getrandbits(64):016x}", name, address, learner, joined=not learner)
         self.members[member.id] = member
         return member
 
@@ -238,12 +236,7 @@ class Cluster:
     def _commit(self, now: float) -> None:
         """A removal that timed out takes effect with the quorum, unless the members that have it forgot it."""
         pending, self._pending = self._pending, None
-        if (
-            pending is not None
-            and pending.member in self.members
-            and pending.holder in self.members
-            and self.members[pending.holder].up_since is not None
-        ):
+        if pending is not None and {pending.member, pending.holder} <= self.members.keys() and self.members[pending.holder].up_since is not None:
             self._remove(now, pending.member)
 
 

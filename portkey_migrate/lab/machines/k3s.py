@@ -183,7 +183,6 @@ class K3sServices:
     def restart(self, name: str, number: int) -> None:
         machine, _ = self._machine(name)
         if machine.processes.get("restart") == number:
-            del machine.processes["restart"]
             self.start(name)
 
     def member_removed(self, member: str) -> None:
@@ -314,7 +313,7 @@ class EtcdMembers(Controller):
         self.failures: dict[Key, int] = {}
         self.stuck = False  # it removes nothing (for scenarios)
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if new is not None and (old is None or old["metadata"] != new["metadata"]):
             yield key_of(new), 0.1
 

@@ -18,6 +18,7 @@ from typing import Any
 from portkey_migrate.lab.machines import etcd as etcd_members
 from portkey_migrate.lab.machines import k3s_commands
 from portkey_migrate.lab.machines.machine import ISO, Disk, Machine, System
+from portkey_migrate.lab.machines.nodes import stop_containers
 from portkey_migrate.lab.machines.talos_config import Config
 from portkey_migrate.lab.platform import clusters
 from portkey_migrate.lab.storage.folders import place
@@ -86,10 +87,7 @@ class Talos:
 
     def at(self, address: str) -> Running | None:
         """The machine that answers at an address."""
-        for one in self.running.values():
-            if one.answers and address in self.addresses(one):
-                return one
-        return None
+        return next((running for running in self.running.values() if running.answers and address in self.addresses(running)), None)
 
     def has_certificate(self, one: Running) -> bool:
         """A worker gets the one for its API from a control plane. The lab has no discovery service, so it finds none before the bootstrap."""
@@ -160,8 +158,8 @@ class Talos:
             cluster.etcd.stop(self.world.now, member, clean=clean)
             self.update_addresses(cluster)
         for other in self.clusters:
-            if other.started:
-                clusters.stop_node(self.world, other.name, one.config.hostname)
+            if other.started and self.world.store.get(other.name, "Node", "", one.config.hostname) is not None:
+                stop_containers(self.world, other.name, one.config.hostname)
 
     def _note_volumes(self, one: Running, config: Config) -> None:
         """Records for the verdict which volumes are on the disk of a machine that stops, and whether its cluster could tell."""
@@ -185,13 +183,13 @@ class Talos:
     def install(self, one: Running, config: Config) -> None:
         """Installs to the disk of the configuration, then boots again."""
         one.stage, one.config = "installing", config
-        self._later(self.world.latency("talos-install", one.machine), self.finish_installation, one, config.documents)
+        self._later(self.world.latency("talos-install", one.machine), self.finish_installation, one, config)
 
-    def finish_installation(self, one: Running, documents: list[dict[str, Any]]) -> None:
+    def finish_installation(self, one: Running, config: Config) -> None:
         computer = self.world.machines.machines[one.machine]
-        disk = self.disk_named(computer, Config(documents).install_disk)
+        disk = self.disk_named(computer, config.install_disk)
         assert disk is not None  # noqa: S101 (no installation begins without it)
-        disk.system, disk.content = NAME, {"config": documents}
+        disk.system, disk.content = NAME, {"config": config.documents}
         if self.is_lost_after_installation:
             self.stop(computer, clean=True)
             computer.running = ""

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.lab.app_facts import RELAY, is_relay, part_of
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, items_at, key_of
 from portkey_migrate.lab.controllers.ingress import SERVICE, service_backends
 from portkey_migrate.lab.objects.store import Object
 
@@ -90,22 +90,21 @@ class RelayWatcher(Controller):
     kinds = frozenset({"EndpointSlice", "Node"})
     needs_api = False
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        metadata = new_or_old(old, new)["metadata"]
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        metadata = obj["metadata"]
         if (kind == "Node" or metadata["namespace"] == ENTRANCE) and self.get(world, "Namespace", "", ENTRANCE) is not None:
             yield (), world.latency("relay-probe", self.cluster)
         service = metadata.get("labels", {}).get(SERVICE, "")
         if service.startswith(_TO) and all(_leads_to_relay(world, cluster, metadata["namespace"], service) for cluster in OTHER):
             world.environment.relay_circles.add(f"{metadata['namespace']}/{service}")
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         near = OTHER[self.cluster]
         kubelets: Any = world.controllers.get(f"{near}/kubelet")
         for pod in world.store.list(near, "Pod") if kubelets is not None else ():
             if is_relay(pod) and pod["status"].get("phase") == "Running" and is_ready(pod) != reaches_entrance(world, near, pod):
                 kubelets.enqueue(key_of(pod), now)
                 world.wake(kubelets.name, now)
-        return None
 
 
 # ---- connections ----

@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready
 from portkey_migrate.lab.controllers.ingress import settings_of
 from portkey_migrate.lab.objects.store import Object
 
@@ -37,14 +37,13 @@ class ExternalDns(Controller):
     name = "external-dns"
     kinds = frozenset({"Ingress", "Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Pod" and _IMAGE not in obj["spec"]["containers"][0]["image"]:
             return
         if kind == "Pod" or old is None or new is None or settings_of(old) != settings_of(new):
             yield ("sync",), _INTERVAL * math.ceil(world.now / _INTERVAL + 0.001) - world.now  # it looks every five minutes
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         ingresses = [one for one in self.list(world, "Ingress") if is_active(one)]
         hosts = {
             rule["host"]
@@ -66,4 +65,3 @@ class ExternalDns(Controller):
                 for host in sorted(name for name, other in records.items() if other == owner and name not in hosts):
                     del records[host]
                     world.zone.deleted.append((now, host, self.cluster))
-        return None

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.app_facts import APP, CONTROLLER, is_relay
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_ready, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_ready
 from portkey_migrate.lab.network.connections import backends_of, call, needed_listeners
 from portkey_migrate.lab.network.traffic import request
 from portkey_migrate.lab.objects.store import Object
@@ -178,15 +178,13 @@ class Users:
             answer, series = client.answer(world), self.series[name]
             if series and series[-1][3:] == answer:
                 continue
+            if series and series[-1].start == world.now:  # it has lasted no time
+                series.pop()
+            if series and series[-1][3:] == answer:
+                series[-1] = series[-1]._replace(end=math.inf)
+                continue
             if series:
-                last = series[-1]
-                if last.start == world.now:
-                    series.pop()
-                    if series and series[-1][3:] == answer:
-                        series[-1] = series[-1]._replace(end=math.inf)
-                        continue
-                else:
-                    series[-1] = last._replace(end=world.now)
+                series[-1] = series[-1]._replace(end=world.now)
             series.append(Interval(world.now, math.inf, client.period, *answer))
 
     def answered_requests(self, app: str, start: float, end: float) -> dict[str, int]:
@@ -239,12 +237,11 @@ class UserObserver(Controller):
     kinds = frozenset({"Pod", "Service", "EndpointSlice", "CronJob", "ResourceQuota", "Namespace"})
     needs_api = False
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        namespace = new_or_old(old, new)["metadata"]["name" if kind == "Namespace" else "namespace"]  # its labels can block Pods
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        namespace = obj["metadata"]["name" if kind == "Namespace" else "namespace"]  # its labels can block Pods
         facts = world.environment.facts
         for folder in [name for name, values in facts["apps"].items() if namespace in values.get("namespaces", (name,))] or [""]:
             yield (folder,), 0.0
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         world.environment.users.update(world, key[0])
-        return None

@@ -75,10 +75,8 @@ def merge_patch(into: Any, patch: Any) -> Any:
     for key, value in patch.items():
         if value is None:
             out.pop(key, None)
-        elif isinstance(value, dict):
-            out[key] = merge_patch(out.get(key), value)
         else:
-            out[key] = value
+            out[key] = merge_patch(out.get(key), value)
     return out
 
 
@@ -94,6 +92,8 @@ TimeDependent = Callable[[Object, float], tuple[Object, float | None]]
 HISTORY = 4096
 #: The default grace period of a Pod.
 GRACE = 30
+#: Metadata that an update cannot change.
+_OF_THE_SERVER = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "resourceVersion", "name", "namespace")
 #: Metadata that counts for the generation of a kind (measured).
 _COUNTED_METADATA = {"Deployment": "annotations", "EndpointSlice": "labels"}
 
@@ -169,8 +169,6 @@ class Store:
         if since < self.oldest_version[cluster]:
             raise CompactedError(self.oldest_version[cluster])
         log = self.history[cluster]
-        if not log or log[-1].version <= since:
-            return []
         return log[bisect_right(log, since, key=lambda event: event.version) :]
 
     def next_timed_change(self, cluster: str, kind: str, namespace: str = "") -> float | None:
@@ -243,19 +241,13 @@ class Store:
             seconds = int(metadata.get("deletionGracePeriodSeconds", 0))
         else:
             seconds = self._grace_seconds(kind, old, grace)
-        new_metadata = {
-            **metadata,
-            "deletionTimestamp": metadata.get("deletionTimestamp") or timestamp(self.clock.now + seconds),
-            "deletionGracePeriodSeconds": seconds,
-        }
-        if metadata.get("deletionTimestamp") and seconds >= metadata.get("deletionGracePeriodSeconds", 0):
-            new_metadata["deletionGracePeriodSeconds"] = metadata.get("deletionGracePeriodSeconds", 0)
-        elif metadata.get("deletionTimestamp"):
-            new_metadata["deletionTimestamp"] = timestamp(self.clock.now + seconds)
+        new_metadata = dict(metadata)
+        if "deletionTimestamp" not in metadata or seconds < metadata.get("deletionGracePeriodSeconds", 0):  # a later request can only shorten it
+            new_metadata |= {"deletionTimestamp": timestamp(self.clock.now + seconds), "deletionGracePeriodSeconds": seconds}
         new = {**old, "metadata": new_metadata}
         if kind == "Namespace":
             new["status"] = {**old.get("status", {}), "phase": "Terminating"}
-            del new_metadata["deletionGracePeriodSeconds"]  # a Namespace ends when it is empty, not at a certain time
+            new_metadata.pop("deletionGracePeriodSeconds", None)  # a Namespace ends when it is empty, not at a certain time
         if KINDS[kind].counts and "deletionTimestamp" not in metadata:
             new_metadata["generation"] = metadata.get("generation", 1) + 1
         remains = bool(metadata.get("finalizers")) or seconds > 0 or (kind == "Namespace" and bool(old.get("spec", {}).get("finalizers")))
@@ -305,29 +297,14 @@ class Store:
     @staticmethod
     def _grace_seconds(kind: str, old: Object, requested: int | None) -> int:
         """Seconds between a Pod's deletion and its end. A Pod without a node, or one that has ended, is removed at once, as other kinds are."""
-        if kind != "Pod":
-            return 0
-        if not old.get("spec", {}).get("nodeName") or has_ended(old):
+        if kind != "Pod" or not old.get("spec", {}).get("nodeName") or has_ended(old):
             return 0
         return int(old.get("spec", {}).get("terminationGracePeriodSeconds", GRACE)) if requested is None else requested
 
-    def _replace(self, cluster: str, kind: str, old: Object, obj: Object, by: Writer, verb: str, *, dry: bool) -> Object:  # noqa: C901 - the server's checks in their order
+    def _replace(self, cluster: str, kind: str, old: Object, obj: Object, by: Writer, verb: str, *, dry: bool) -> Object:
         old_metadata = old["metadata"]
-        metadata = dict(obj["metadata"])
-        for owned in (
-            "uid",
-            "creationTimestamp",
-            "deletionTimestamp",
-            "deletionGracePeriodSeconds",
-            "generation",
-            "resourceVersion",
-            "name",
-            "namespace",
-        ):
-            if owned in old_metadata:
-                metadata[owned] = old_metadata[owned]
-            else:
-                metadata.pop(owned, None)
+        metadata = {key: value for key, value in obj["metadata"].items() if key in old_metadata or key not in _OF_THE_SERVER}
+        metadata |= {key: old_metadata[key] for key in _OF_THE_SERVER if key in old_metadata}
         for empty in ("finalizers", "ownerReferences", "labels", "annotations"):
             if empty in metadata and not metadata[empty]:
                 del metadata[empty]

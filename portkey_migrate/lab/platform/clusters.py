@@ -24,7 +24,7 @@ from portkey_migrate.lab.controllers.nodes import NAMESPACE as LEASES
 from portkey_migrate.lab.controllers.nodes import NodeLifecycle
 from portkey_migrate.lab.controllers.workloads import DaemonSets, Deployments, ReplicaSets, StatefulSets
 from portkey_migrate.lab.initial_objects import make, token
-from portkey_migrate.lab.machines.nodes import new_node, start_kubelet, stop_containers
+from portkey_migrate.lab.machines.nodes import new_node, start_kubelet
 from portkey_migrate.lab.network.connections import RelayWatcher
 from portkey_migrate.lab.network.public_dns import ExternalDns
 from portkey_migrate.lab.network.users import UserObserver
@@ -92,12 +92,6 @@ def mirror_api_server(world: Simulation, cluster: str, node: str, annotations: M
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
         make(world, cluster, {"kind": "Pod", "metadata": {"name": name, "namespace": "kube-system"}, "spec": spec, "status": status}, KUBELET)
     world.store.patch(cluster, "Pod", "kube-system", name, {"metadata": {"annotations": annotations}}, KUBELET)
-
-
-def stop_node(world: Simulation, cluster: str, name: str) -> None:
-    """The machine of a Node is off."""
-    if world.store.get(cluster, "Node", "", name) is not None:
-        stop_containers(world, cluster, name)
 
 
 def open_addresses(world: Simulation, cluster: str, addresses: Iterable[str]) -> None:

@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
 from portkey_migrate.lab.controllers.binder import LocalPath, NfsSubfolders
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active
 from portkey_migrate.lab.controllers.ingress import IngressController
 from portkey_migrate.lab.controllers.traefik import CONTROLLER, Traefik
 from portkey_migrate.lab.controllers.volsync import VolSync
 from portkey_migrate.lab.gitops.argocd import Applications, ApplicationSets
 from portkey_migrate.lab.gitops.argocd_sync import NAMESPACE as ARGOCD
 from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kustomizations
-from portkey_migrate.lab.initial_objects import create_missing, secret_value, workload_spec
+from portkey_migrate.lab.initial_objects import as_rendered, create_missing, secret_value, workload_spec
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, Writer
 from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
@@ -285,13 +285,7 @@ def manifests(world: Simulation, component: Component, release: Release) -> list
     """The chart's objects without its definitions, in the release's namespace."""
     labels = {CHART: f"{release.chart}-{release.version}", "app.kubernetes.io/instance": release.name}
     objects = [_workload(world, workload, release) for workload in component.workloads] + component.objects(release)
-    out = []
-    for obj in objects:
-        metadata = {**obj["metadata"], "labels": {**labels, **obj["metadata"].get("labels", {})}}
-        if KINDS[obj["kind"]].namespaced:
-            metadata.setdefault("namespace", release.namespace)
-        out.append({**obj, "metadata": metadata})
-    return out
+    return [as_rendered(obj, labels, release.namespace) for obj in objects]
 
 
 def _workload(world: Simulation, workload: Workload, release: Release) -> Object:
@@ -317,35 +311,34 @@ class Components(Controller):
 
     def __init__(self, cluster: str) -> None:
         super().__init__(cluster)
-        self.running: dict[str, list[str]] = {}  # chart → the names of its controllers
+        self.running: dict[str, list[Controller]] = {}  # by chart
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "CustomResourceDefinition":
             for chart, component in COMPONENTS.items():
                 if component.watches:
                     yield (chart,), 5.0  # the program starts again
             return
-        labels = new_or_old(old, new)["metadata"].get("labels", {})
+        labels = obj["metadata"].get("labels", {})
         chart = _OPERATORS.get(labels.get("app.kubernetes.io/name", ""), "") if kind == "Pod" else labels.get(CHART, "").rpartition("-")[0]
         if chart in COMPONENTS:
             yield (chart,), 0.1
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         component, workloads = COMPONENTS[key[0]], self._workloads(world, key[0])
         if component.defined_in == "operator" and any(_OPERATORS.get(one) == key[0] for one in self._running_programs(world)):
             for kind in component.defines:
                 create_missing(world, self.cluster, definition_of(kind), _BY)
         if not workloads:
-            for name in self.running.pop(key[0], ()):
-                world.remove(name)
-                ingress = world.environment.ingresses.get(self.cluster)
-                if ingress is not None and ingress.name == name:
-                    del world.environment.ingresses[self.cluster]
+            for controller in self.running.pop(key[0], ()):
+                world.remove(controller.name)
         elif key[0] not in self.running and all(_is_available(one) for one in workloads):
             namespace = workloads[0]["metadata"]["namespace"]
             if all(world.store.serves(self.cluster, kind) for kind in component.watches) and _ONLY_IN.get(key[0], namespace) == namespace:
-                self._start(world, component)
-        return None
+                component.started(world, self.cluster)
+                self.running[key[0]] = [controller_type(self.cluster) for controller_type in component.controllers]
+                for controller in self.running[key[0]]:
+                    world.add(controller)
 
     def _workloads(self, world: Simulation, chart: str) -> list[Object]:
         objects = [*self.list(world, "Deployment"), *self.list(world, "DaemonSet")]
@@ -356,19 +349,6 @@ class Components(Controller):
         running = [one for one in self.list(world, "Pod") if one.get("status", {}).get("phase") == "Running"]
         return {one["metadata"].get("labels", {}).get("app.kubernetes.io/name", "") for one in running}
 
-    def _start(self, world: Simulation, component: Component) -> None:
-        component.started(world, self.cluster)
-        environment, names = world.environment, []
-        for controller in [controller_type(self.cluster) for controller_type in component.controllers]:
-            if isinstance(controller, IngressController):
-                environment.ingresses[self.cluster] = controller
-            world.add(controller)
-            names.append(controller.name)
-        self.running[component.chart] = names
-
 
 def _is_available(workload: Object) -> bool:
-    status = workload.get("status", {})
-    if workload["kind"] == "DaemonSet":
-        return bool(status.get("numberReady"))
-    return bool(status.get("readyReplicas"))
+    return bool(workload.get("status", {}).get("numberReady" if workload["kind"] == "DaemonSet" else "readyReplicas"))

@@ -14,18 +14,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import (
-    Controller,
-    Key,
-    ended,
-    is_active,
-    is_ready,
-    items_at,
-    key_of,
-    new_or_old,
-    owner_name,
-    updated_conditions,
-)
+from portkey_migrate.lab.controllers.controller import Controller, Key, ended, is_active, is_ready, items_at, key_of, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.secrets import ExternalSecrets
 from portkey_migrate.lab.initial_objects import certificate, secret_value
 from portkey_migrate.lab.objects.store import Object, timestamp
@@ -50,11 +39,11 @@ class Definitions(Controller):
     name = "apiextensions"
     kinds = frozenset({"CustomResourceDefinition"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if old is None and new is not None:
             yield key_of(new), world.rng(f"{self.cluster}/definitions").uniform(0.1, 1.0)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         definition = self.get(world, "CustomResourceDefinition", *key)
         if definition is not None:
             conditions = [
@@ -62,7 +51,6 @@ class Definitions(Controller):
                 {"type": "Established", "status": "True", "reason": "InitialNamesAccepted"},
             ]
             self.replace(world, {**definition, "status": {"conditions": updated_conditions(definition, *conditions, time=timestamp(now))}})
-        return None
 
 
 class NodeNetwork(Controller):
@@ -71,21 +59,19 @@ class NodeNetwork(Controller):
     name = "kubelet-network"
     kinds = frozenset({"Pod", "Node"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Node":
             if new is not None:
                 yield (obj["metadata"]["name"],), 0.1
         elif _has_label(obj, NETWORK_PLUGIN) and obj["spec"].get("nodeName"):
             yield (obj["spec"]["nodeName"],), 1.0
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         node = self.get(world, "Node", "", key[0])
         waits = node is not None and any(one["type"] == "Ready" and one["status"] == "False" for one in node["status"]["conditions"])
-        if node is None or not waits or not any(pod["spec"].get("nodeName") == key[0] for pod in _ready_pods(self, world, NETWORK_PLUGIN)):
-            return None
+        if node is None or not waits or not _is_ready_on(key[0], self.list(world, "Pod"), NETWORK_PLUGIN):
+            return
         self.set_conditions(world, node, {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": "kubelet is posting ready status"})
-        return None
 
 
 class ServiceAddresses(Controller):
@@ -95,10 +81,10 @@ class ServiceAddresses(Controller):
     kinds = frozenset({"Service", "CiliumLoadBalancerIPPool"})
     annotations: tuple[str, ...] = ("lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips")  # with which a Service requests addresses
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         yield ("services",), world.rng(f"{self.cluster}/lb-ipam").uniform(0.05, 0.5)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         services = self.list(world, "Service")
         used = {address for service in services if service["spec"].get("type") == "LoadBalancer" for address in _addresses(service)}
         for service in services:
@@ -117,7 +103,6 @@ class ServiceAddresses(Controller):
             if new and new != has:
                 used |= {*new}
                 self.patch(world, service, {"status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in new]}}})
-        return None
 
     def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
         """The addresses that a Service may get. Of a selector, only the terms with `In` for its name and its namespace are read."""
@@ -148,10 +133,7 @@ class StoredSecrets(ExternalSecrets):
         namespace, name = GLOBAL_SECRETS
         store = self.get(world, "Secret", namespace, name)
         if store is None:
-            if self.get(world, "Namespace", "", namespace) is None:
-                self.create(
-                    world, "Namespace", {"metadata": {"name": namespace}, "spec": {"finalizers": ["kubernetes"]}, "status": {"phase": "Active"}}
-                )
+            self.create(world, "Namespace", {"metadata": {"name": namespace}, "spec": {"finalizers": ["kubernetes"]}, "status": {"phase": "Active"}})
             store = self.create(world, "Secret", {"metadata": {"name": name, "namespace": namespace}, "type": "Opaque", "data": {}})
         if store is None:
             return None
@@ -172,7 +154,7 @@ class CertManager(Controller):
         self.orders: list[tuple[float, str]] = []  # time and host of each certificate that was issued
         self.issued_at: dict[Key, float] = {}  # Secret → when its certificate is there
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "Ingress" and new is not None:
             yield key_of(new), 0.5
         elif kind == "Secret" and new is None and old is not None and old.get("type") == "kubernetes.io/tls":
@@ -210,30 +192,27 @@ class GpuDevices(Controller):
     name = "intel-gpu-plugin"
     kinds = frozenset({"Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        pod = new_or_old(old, new)
-        if _has_label(pod, GPU_PLUGIN) and pod["spec"].get("nodeName"):
-            yield (pod["spec"]["nodeName"],), 1.0
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        if _has_label(obj, GPU_PLUGIN) and obj["spec"].get("nodeName"):
+            yield (obj["spec"]["nodeName"],), 1.0
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         node = self.get(world, "Node", "", key[0])
         machine = world.machines.machines.get(key[0])
-        ready = any(pod["spec"].get("nodeName") == key[0] for pod in _ready_pods(self, world, GPU_PLUGIN))
+        ready = _is_ready_on(key[0], self.list(world, "Pod"), GPU_PLUGIN)
         if node is not None and machine is not None and any(one == GPU or _INTEGRATED_GPU in one for one in machine.devices):
             shared = max((int(one["spec"].get("sharedDevNum", 1)) for one in self.list(world, "GpuDevicePlugin")), default=1)
             count = {GPU: str(shared) if ready else "0"}
             self.patch(world, node, {"status": {"capacity": count, "allocatable": count}})
-        return None
 
 
 def _has_label(obj: Object, label: tuple[str, str]) -> bool:
     return bool(obj["metadata"].get("labels", {}).get(label[0]) == label[1])
 
 
-def _ready_pods(controller: Controller, world: Simulation, label: tuple[str, str]) -> list[Object]:
-    return [
-        one for one in controller.list(world, "Pod") if _has_label(one, label) and is_ready(one) and is_active(one) and owner_name(one, "DaemonSet")
-    ]
+def _is_ready_on(node: str, pods: Iterable[Object], plugin: tuple[str, str]) -> bool:
+    own = (pod for pod in pods if _has_label(pod, plugin) and pod["spec"].get("nodeName") == node)
+    return any(is_ready(pod) and is_active(pod) and owner_name(pod, "DaemonSet") for pod in own)
 
 
 # ---- addresses ----
@@ -246,10 +225,10 @@ class ServiceLB(Controller):
     name = "k3s-servicelb"
     kinds = frozenset({"Service", "Node"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         yield ("services",), world.rng(f"{self.cluster}/servicelb").uniform(0.5, 3.0)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         nodes = [node_ip(world, self.cluster, one["metadata"]["name"]) for one in self.list(world, "Node")]
         taken: set[tuple[str, int]] = set()  # address and port
         services = [one for one in self.list(world, "Service") if one["spec"].get("type") == "LoadBalancer"]
@@ -259,7 +238,6 @@ class ServiceLB(Controller):
             taken |= {(address, port) for address in own for port in ports}
             status = {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in own]} if own else {}}
             self.set_status(world, service, status)
-        return None
 
 
 class MetalLB(ServiceAddresses):
@@ -289,7 +267,7 @@ class CephClusters(Controller):
     name = "rook-ceph-operator"
     kinds = frozenset({"CephCluster"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if old is None and new is not None:
             yield key_of(new), _FIRST_LOOK
 
@@ -308,7 +286,7 @@ class Snapshots(Controller):
     name = "snapshot-controller"
     kinds = frozenset({"VolumeSnapshot"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if old is None and new is not None and not new["metadata"]["name"].startswith("volsync-"):
             yield key_of(new), world.rng(f"{self.cluster}/snapshots").uniform(1.0, 3.0)
 
@@ -342,20 +320,18 @@ class Programs(Controller):
     name = "programs"
     kinds = frozenset({"Pod"})
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        pod = new_or_old(old, new)
-        runs_once = pod["spec"].get("restartPolicy") == "Never" and not pod["metadata"].get("ownerReferences")
-        runs_once = runs_once and not words_of(pod)[0]  # Containers runs the others
-        if new is not None and runs_once and is_ready(pod) and pod["status"].get("phase") == "Running":
-            yield key_of(pod), 1.0
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        runs_once = obj["spec"].get("restartPolicy") == "Never" and not obj["metadata"].get("ownerReferences")
+        runs_once = runs_once and not words_of(obj)[0]  # Containers runs the others
+        if new is not None and runs_once and is_ready(obj) and obj["status"].get("phase") == "Running":
+            yield key_of(obj), 1.0
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         pod = self.get(world, "Pod", *key)
         if pod is None or pod["status"].get("phase") != "Running":
-            return None
+            return
         succeeds = self._run(world, pod, " ".join(pod["spec"]["containers"][0].get("command", ())))
         self.replace(world, ended(pod, int(not succeeds), timestamp(now)))
-        return None
 
     def _run(self, world: Simulation, pod: Object, command: str) -> bool:
         written, wanted = re.search(r"echo (\S+) > (\S+?);?(?:\s|$)", command), re.search(r"grep -x (\S+) (\S+)", command)

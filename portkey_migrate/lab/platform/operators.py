@@ -9,7 +9,7 @@ import hashlib
 from collections.abc import Iterable
 
 from portkey_migrate.lab.api.admission import refusal
-from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, new_or_old, owner_name, owner_reference
+from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, owner_reference
 from portkey_migrate.lab.environment import with_server_defaults
 from portkey_migrate.lab.gitops.argocd_sync import contains, overlay
 from portkey_migrate.lab.objects.store import Object
@@ -22,8 +22,7 @@ class Operator(Controller):
     owners: tuple[str, ...] = ()  # the kinds of its custom resources
     switch = ""  # the field of their spec with which it is switched off for one of them
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         names = {kind: obj["metadata"]["name"]} if kind in self.owners else {one: owner_name(obj, one) for one in self.owners}
         if kind == "StatefulSet" and old is not None and new is not None and (old["spec"], _ready(old)) == (new["spec"], _ready(new)):
             return
@@ -31,10 +30,10 @@ class Operator(Controller):
             if name:
                 yield (owner, obj["metadata"]["namespace"], name), world.rng(f"{self.cluster}/operators").uniform(0.02, 0.2)
 
-    def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
+    def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         resource = self.get(world, *key)
         if resource is None or not is_active(resource) or resource["spec"].get(self.switch):
-            return None
+            return
         for obj in self.desired_objects(resource):
             metadata = {**obj["metadata"], "namespace": key[1], "ownerReferences": [owner_reference(resource)]}
             desired = {**obj, "metadata": metadata}
@@ -46,7 +45,6 @@ class Operator(Controller):
         status = self.status(world, resource)
         if status != resource.get("status"):
             self.patch(world, resource, {"status": status})
-        return None
 
     def desired_objects(self, resource: Object) -> Iterable[Object]:
         raise NotImplementedError
@@ -128,8 +126,7 @@ class RunnerSets(Controller):
         self.runners = 0
         self.ends_at: dict[str, float] = {}  # uid of a runner that is not wanted any more → when its workflow ends
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        obj = new_or_old(old, new)
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
         if kind == "AutoscalingRunnerSet":
             yield key_of(obj), 0.1
         elif (old is None or new is None) and (name := obj["metadata"].get("labels", {}).get(self._SET)):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from portkey_migrate.lab.controllers.controller import Controller, Key, ended, exit_state, is_active, key_of, new_or_old
+from portkey_migrate.lab.controllers.controller import Controller, Key, ended, exit_state, is_active, key_of
 from portkey_migrate.lab.objects.store import Object, timestamp
 from portkey_migrate.lab.programs.program import Exit, Program, words_of
 from portkey_migrate.lab.programs.restic import Restic
@@ -46,13 +46,12 @@ class Containers(Controller):
         self.logs: dict[Key, list[list[str]]] = {}  # Pod → the log of each start
         self.restart_at: dict[str, float] = {}  # uid of a Pod → time of its next start
 
-    def affected_keys(self, world: Simulation, kind: str, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        pod = new_or_old(old, new)
-        if words_of(pod)[0]:
+    def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
+        if words_of(obj)[0]:
             if new is None:
-                self._end(world, pod)
+                self._end(world, obj)
             else:
-                yield key_of(pod), 0.0
+                yield key_of(obj), 0.0
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> float | None:
         pod = self.get(world, "Pod", *key)

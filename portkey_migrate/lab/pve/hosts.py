@@ -59,6 +59,10 @@ class Host:
     storages: dict[str, Storage]
 
 
+def _if_set(**fields: object) -> Values:
+    return {name: value for name, value in fields.items() if value}
+
+
 class Reads:
     """The state, and the answers to each GET."""
 
@@ -98,7 +102,7 @@ class Reads:
         if parameters.get("type", "vm") == "vm" and "VM.Audit" in self.privileges:
             for vm in self.vms.values():
                 resource = {"id": f"qemu/{vm.vmid}", "type": "qemu", "vmid": vm.vmid, "name": vm.name, "node": vm.node, "template": 0}
-                out.append({**resource, "status": vm.status, **({"lock": vm.lock} if vm.lock else {})})
+                out.append({**resource, "status": vm.status, **_if_set(lock=vm.lock)})
         return out
 
     def _storage(self, names: Mapping[str, str]) -> Storage:
@@ -122,7 +126,7 @@ class Reads:
 
     def _current(self, vm: Vm, *_: Any) -> Any:
         state = {"vmid": vm.vmid, "name": vm.name, "status": vm.status, "qmpstatus": vm.status, "maxmem": vm.memory << 20, "ha": {"managed": 0}}
-        return {**state, **({"agent": 1} if vm.has_agent else {}), **({"lock": vm.lock} if vm.lock else {})}
+        return {**state, **_if_set(agent=int(vm.has_agent), lock=vm.lock)}
 
     def _config(self, vm: Vm, _: Any, parameters: Values, __: Any) -> Any:
         config = vm.config if parameters.get("current") == "1" else vm.expected
@@ -131,8 +135,7 @@ class Reads:
             if snapshot is None:
                 raise PveError(500, f"snapshot '{name}' does not exist")
             config = dict(snapshot.config)
-        more = {**({"parent": vm.parent} if vm.parent else {}), **({"lock": vm.lock} if vm.lock else {})}
-        return {**dict(vms.typed(config)), **more, "digest": vm.digest}
+        return {**dict(vms.typed(config)), **_if_set(parent=vm.parent, lock=vm.lock), "digest": vm.digest}
 
     def _feature(self, vm: Vm, _: Any, parameters: Values, __: Any) -> Any:
         """LVM without a thin pool cannot take snapshots."""
@@ -143,23 +146,10 @@ class Reads:
     def _snapshots(self, vm: Vm, *_: Any) -> Any:
         out: list[dict[str, Any]] = []
         for snapshot in vm.snapshots:
-            data: dict[str, Any] = {
-                "name": snapshot.name,
-                "description": snapshot.description,
-                "snaptime": snapshot.snaptime,
-                "vmstate": int(snapshot.vmstate),
-            }
-            out.append(
-                {**data, **({"parent": snapshot.parent} if snapshot.parent else {}), **({"snapstate": snapshot.state} if snapshot.state else {})}
-            )
+            data = {"name": snapshot.name, "description": snapshot.description, "snaptime": snapshot.snaptime, "vmstate": int(snapshot.vmstate)}
+            out.append({**data, **_if_set(parent=snapshot.parent, snapstate=snapshot.state)})
         current = {"name": "current", "description": "You are here!", "digest": vm.digest, "running": int(vm.status == "running")}
-        return [*out, {**current, **({"parent": vm.parent} if vm.parent else {})}]
-
-    def _task(self, names: Mapping[str, str]) -> Task:
-        task = self.tasks.get(names["upid"])
-        if task is None or task.node != names["node"]:
-            raise PveError(500, f"unable to parse worker upid '{names['upid']}'" if not names["upid"].startswith("UPID:") else "no such task")
-        return task
+        return [*out, {**current, **_if_set(parent=vm.parent)}]
 
     def _task_list(self, _: Any, names: Mapping[str, str], parameters: Values, __: Any) -> Any:
         """With `source=active`, running tasks and the last ones that ended."""
@@ -174,7 +164,9 @@ class Reads:
         ]
 
     def _task_status(self, _: Any, names: Mapping[str, str], *__: Any) -> Any:
-        task = self._task(names)
+        task = self.tasks.get(names["upid"])
+        if task is None or task.node != names["node"]:
+            raise PveError(500, f"unable to parse worker upid '{names['upid']}'" if not names["upid"].startswith("UPID:") else "no such task")
         data = {"upid": task.upid, "node": task.node, "pid": task.pid, "type": task.type, "id": task.id, "user": USER, "tokenid": TOKEN}
         ended = {"status": "stopped", "exitstatus": task.exitstatus} if task.exitstatus else {"status": "running"}
         return {**data, "starttime": int(task.start), "pstart": task.pid * 10, **ended}

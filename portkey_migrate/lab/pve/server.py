@@ -127,11 +127,11 @@ class Pve(Reads):
     def finish_creation(self, vm: Vm, config: dict[str, str]) -> None:
         """Creates the disks. Without room the VM does not exist afterwards."""
         storages = self.hosts[vm.node].storages
-        order = boot.split(";") if (boot := config.pop("boot", "").removeprefix("order=")) else []
+        order = config.pop("boot", "").removeprefix("order=")
         try:
             vms.update(vm, storages, config, (), self._new_mac())
             if order:
-                vms.update(vm, storages, {"boot": f"order={';'.join(order)}"}, (), "")
+                vms.update(vm, storages, {"boot": f"order={order}"}, (), "")
         except PveError as error:
             self._forget(vm)
             raise PveError(500, f"unable to create VM {vm.vmid} - {error.reason}") from None

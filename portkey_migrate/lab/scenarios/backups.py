@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from portkey_migrate.lab.controllers.volsync import EMPTY_BACKUP_LOG
 from portkey_migrate.lab.faults import CallHook, add_hook
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, make
 from portkey_migrate.lab.objects.store import timestamp
-from portkey_migrate.lab.scenarios.changes import commit_change
+from portkey_migrate.lab.scenarios.changes import commit_change, patch_all, patched
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
@@ -18,10 +16,9 @@ _BACKUP_AGE = 31 * 3600.0
 @scenario(needs=("backup",))
 def backup_31h_old(world: Simulation, app: str) -> None:
     """The newest backup of the app is 31 hours old; the runs since failed."""
-    for source in world.store.list("source", "ReplicationSource", app):
-        logs = "Fatal: unable to open config file: stat /repository/config: stale NFS file handle\nIs there a repository at the following location?"
-        status = {"lastSyncTime": timestamp(world.now - _BACKUP_AGE), "latestMoverStatus": {"result": "Failed", "logs": logs}}
-        world.store.patch("source", "ReplicationSource", app, source["metadata"]["name"], {"status": status}, INITIAL_WRITER)
+    logs = "Fatal: unable to open config file: stat /repository/config: stale NFS file handle\nIs there a repository at the following location?"
+    status = {"lastSyncTime": timestamp(world.now - _BACKUP_AGE), "latestMoverStatus": {"result": "Failed", "logs": logs}}
+    patch_all(world, "source", world.store.list("source", "ReplicationSource", app), {"status": status})
     for repository in world.volsync.repositories.values():
         repository.backups = [one for one in repository.backups if one.t <= world.now - _BACKUP_AGE]
 
@@ -32,9 +29,8 @@ def backup_empty_but_successful(world: Simulation, app: str) -> None:
 
     See facts/volsync#success-without-data.
     """
-    for source in world.store.list("source", "ReplicationSource", app):
-        status = {"lastSyncTime": timestamp(world.now), "latestMoverStatus": {"result": "Successful", "logs": EMPTY_BACKUP_LOG}}
-        world.store.patch("source", "ReplicationSource", app, source["metadata"]["name"], {"status": status}, INITIAL_WRITER)
+    status = {"lastSyncTime": timestamp(world.now), "latestMoverStatus": {"result": "Successful", "logs": EMPTY_BACKUP_LOG}}
+    patch_all(world, "source", world.store.list("source", "ReplicationSource", app), {"status": status})
 
 
 @scenario(after="prepared")
@@ -85,16 +81,10 @@ def retain_missing(world: Simulation, app: str) -> None:
 
     So restic keeps only one backup (facts/volsync#retention).
     """
-
-    def without_retain(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] != "ReplicationSource":
-            return manifest
-        restic = {key: value for key, value in manifest["spec"]["restic"].items() if key != "retain"}
-        return {**manifest, "spec": {**manifest["spec"], "restic": restic}}
-
-    commit_change(world, "source", app, without_retain)
-    for source in world.store.list("source", "ReplicationSource", app):  # server-side apply removes fields that are no longer in the manifest
-        world.store.patch("source", "ReplicationSource", app, source["metadata"]["name"], {"spec": {"restic": {"retain": None}}}, INITIAL_WRITER)
+    patch = {"spec": {"restic": {"retain": None}}}
+    commit_change(world, "source", app, patched("ReplicationSource", patch))
+    # A server-side apply removes fields that are no longer in the manifest.
+    patch_all(world, "source", world.store.list("source", "ReplicationSource", app), patch)
 
 
 @scenario(after="routed", needs=("backup",))

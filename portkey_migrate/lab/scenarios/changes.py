@@ -32,6 +32,11 @@ def commit_change(world: Simulation, cluster: str, app: str, edit: Callable[[dic
     request_refresh(world, cluster, app)
 
 
+def patched(kind: str, patch: Object) -> Callable[[Object], Object]:
+    """An edit for `commit_change` that merges a patch into the manifests of one kind."""
+    return lambda manifest: merge_patch(manifest, patch) if manifest["kind"] == kind else manifest
+
+
 def with_containers(edit: Callable[[Object], Object], kinds: Collection[str] = ("Deployment",), **of_pod: Any) -> Callable[[Object], Object]:
     """An edit for `commit_change`. `edit` returns the changed fields of each container of these workloads."""
 

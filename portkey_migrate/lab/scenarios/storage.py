@@ -8,7 +8,7 @@ from typing import Any
 
 from portkey_migrate.lab.gitops.argocd_sync import OPTIONS
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make
-from portkey_migrate.lab.scenarios.changes import claims, commit_change, patch_all, volumes, with_containers
+from portkey_migrate.lab.scenarios.changes import claims, commit_change, patch_all, patched, volumes, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.storage.volumes import image_of
 from portkey_migrate.lab.world import Simulation
@@ -53,13 +53,7 @@ def claim_prunable(world: Simulation, app: str) -> None:
 
     The claim would be deleted with its Application: no annotation prevents that (facts/argo-cd#cascading-deletion).
     """
-
-    def without_annotations(manifest: dict[str, Any]) -> dict[str, Any]:
-        if manifest["kind"] != "PersistentVolumeClaim":
-            return manifest
-        return {**manifest, "metadata": {key: value for key, value in manifest["metadata"].items() if key != "annotations"}}
-
-    commit_change(world, "source", app, without_annotations)
+    commit_change(world, "source", app, patched("PersistentVolumeClaim", {"metadata": {"annotations": None}}))
     patch_all(world, "source", claims(world, "source", app), {"metadata": {"annotations": {OPTIONS: None}}})
 
 

@@ -14,17 +14,11 @@ from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
 
-def answering(word: str, answer: Result, world: Simulation, argv: Sequence[str], stdin: str) -> Result:
+def answering(word: str, world: Simulation, argv: Sequence[str], stdin: str, *, stdout: str = "", error: str = "") -> Result:
     """A talosctl that gives a fixed answer to each command with this word."""
-    return dict(answer) if word in argv else talosctl(world, argv, stdin)
-
-
-def failure(message: str) -> Result:
-    return {"code": 1, "stdout": "", "stderr": f"{message}\n", "takes": 0.1}
-
-
-def reply(stdout: str) -> Result:
-    return {"code": 0, "stdout": stdout, "stderr": "", "takes": 0.1}
+    if word not in argv:
+        return talosctl(world, argv, stdin)
+    return {"code": int(bool(error)), "stdout": stdout, "stderr": error and f"{error}\n", "takes": 0.1}
 
 
 @scenario(subject="node", after="joined", then="rollback", passes=True)
@@ -91,7 +85,7 @@ def machine_of_another_node(world: Simulation, _node: str) -> None:
 
     Another machine has the address of the node, for example because its lease has ended (facts/talos#the-right-machine).
     """
-    world.commands["talosctl"] = partial(answering, "links", reply(json.dumps(OTHER_CARD)))
+    world.commands["talosctl"] = partial(answering, "links", stdout=json.dumps(OTHER_CARD))
 
 
 OTHER_DISKS = [{"metadata": {"id": name}, "spec": {"dev_path": f"/dev/{name}", "size": 53687091200}} for name in ("sdx", "sdy")]
@@ -129,7 +123,7 @@ def talos_configuration_invalid(world: Simulation, _node: str) -> None:
 
     A patch of the operator has a key that Talos does not know (facts/talos#machine-configuration).
     """
-    world.commands["talosctl"] = partial(answering, "validate", failure("unknown keys found during decoding: machine: {instal: {}}"))
+    world.commands["talosctl"] = partial(answering, "validate", error="unknown keys found during decoding: machine: {instal: {}}")
 
 
 @scenario(subject="node")
@@ -148,7 +142,7 @@ def talos_member_down(world: Simulation, _node: str) -> None:
     See facts/etcd#two-members.
     """
     message = "error getting members: rpc error: code = Unavailable desc = connection refused"
-    world.commands["talosctl"] = partial(answering, "members", failure(message))
+    world.commands["talosctl"] = partial(answering, "members", error=message)
 
 
 @scenario(subject="node", after="joined", then="rollback")
@@ -169,7 +163,7 @@ def talos_not_installed(world: Simulation, _node: str) -> None:
 
     The machine starts from the ISO again after the installation (facts/talos#stages-of-a-machine).
     """
-    world.commands["talosctl"] = partial(answering, "systemdisk", reply(""))
+    world.commands["talosctl"] = partial(answering, "systemdisk", stdout="")
 
 
 @scenario(passes=True)
@@ -194,4 +188,4 @@ def talosctl_of_another_version(world: Simulation, _node: str) -> None:
 
     The operator's talosctl is older than the machines (facts/talos#talosctl-has-the-version-of-the-machines).
     """
-    world.commands["talosctl"] = partial(answering, "version", reply("Client:\n\tTag:         v1.11.0\n\tSHA:         0000000\n"))
+    world.commands["talosctl"] = partial(answering, "version", stdout="Client:\n\tTag:         v1.11.0\n\tSHA:         0000000\n")

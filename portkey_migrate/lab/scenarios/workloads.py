@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, make, secret_value, workload_spec
-from portkey_migrate.lab.scenarios.changes import commit_change, with_containers
+from portkey_migrate.lab.scenarios.changes import commit_change, patched, with_containers
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import external_dns
@@ -129,12 +127,8 @@ def source_not_serving(world: Simulation, app: str) -> None:
 
     Users are served, but the app is not healthy.
     """
-
-    def with_two_replicas(manifest: dict[str, Any]) -> dict[str, Any]:
-        return {**manifest, "spec": {**manifest["spec"], "replicas": 2}} if manifest["kind"] == "Deployment" else manifest
-
     world.environment.broken_apps["source", app] = "never-ready"
-    commit_change(world, "source", app, with_two_replicas)
+    commit_change(world, "source", app, patched("Deployment", {"spec": {"replicas": 2}}))
 
 
 @scenario(after="protected", then="rollback", needs=("host",))

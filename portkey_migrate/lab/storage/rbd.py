@@ -102,28 +102,11 @@ def _status(world: Simulation, image: Image, snap: str, options: Arguments) -> R
 
 
 def _info(world: Simulation, image: Image, snap: str, options: Arguments) -> Result | None:
+    """Prints only the fields that identify an image."""
     if snap and not _snapshot(image, snap):
         return None
-    data: dict[str, Any] = {
-        "name": image.name,
-        "id": image.id,
-        "size": image.size,
-        "objects": -(-image.size // (1 << 22)),
-        "order": 22,
-        "object_size": 1 << 22,
-        "snapshot_count": len(image.snapshots),
-        "block_name_prefix": f"rbd_data.{image.id}",
-        "format": 2,
-        "features": ["layering"],
-        "op_features": [],
-        "flags": [],
-        "create_timestamp": _format_time(image.created),
-        "access_timestamp": _format_time(image.created),
-        "modify_timestamp": _format_time(image.created),
-    }
-    if snap:
-        data["protected"] = "false"
-    return _output(world, options, data, f"rbd image '{image.name}':\n\tsize {image.size} B in {data['objects']} objects\n\tid: {image.id}\n")
+    data = {"name": image.name, "id": image.id, "size": image.size}
+    return _output(world, options, data, f"rbd image '{image.name}':\n\tsize {image.size} B\n\tid: {image.id}\n")
 
 
 def _snapshot(image: Image, name: str) -> Snapshot | None:

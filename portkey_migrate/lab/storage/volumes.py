@@ -117,8 +117,10 @@ def mounted_at(world: Simulation, cluster: str, pod: Object, path: str) -> str:
 
 
 def content(world: Simulation, name: str) -> Records:
-    image = _image(world, name)
-    return world.ceph.content(world, image) if image is not None else world.nfs.content(world, name)
+    """The records in an image or a folder; none if it has been deleted, or if they were in a container."""
+    if (image := _image(world, name)) is not None:
+        return world.ceph.content(world, image)
+    return world.nfs.content(world, name) if name in world.nfs.folders else ()
 
 
 def begin_copy(world: Simulation, name: str, at: NodeKey) -> float:

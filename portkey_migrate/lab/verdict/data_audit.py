@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from itertools import combinations
+from itertools import combinations, product
 from typing import Any, NamedTuple
 
 from portkey_migrate.lab import app_facts
-from portkey_migrate.lab.storage.ceph import Image, WritePeriod, write_periods
+from portkey_migrate.lab.app_facts import has_claim
+from portkey_migrate.lab.controllers.volsync import repository_path
+from portkey_migrate.lab.storage import volumes
+from portkey_migrate.lab.storage.ceph import WritePeriod, write_periods
 from portkey_migrate.lab.storage.folders import place
 from portkey_migrate.lab.storage.records import Records, count, minus, union
 from portkey_migrate.lab.storage.restic import Repository
@@ -37,7 +39,7 @@ def lost(world: Simulation, app: str, since: float, side: str = "") -> Records:
     for client in users.clients_of(app):
         if client.writes:
             written = users.records_of(client.name, since, world.now, side)
-            out += [minus(written, _content(world, data)) for data in _in_use(world, client.name)] or [written]
+            out += [minus(written, volumes.content(world, data)) for data in _in_use(world, client.name)] or [written]
     return union(*out)
 
 
@@ -52,14 +54,6 @@ def unfinished_copies(world: Simulation, app: str) -> int:
     return len(in_use & world.folders.unfinished.keys())
 
 
-def _content(world: Simulation, data: str) -> Records:
-    """The records in an image or an NFS folder; none if it has been deleted, or if they were in a container."""
-    if data in world.nfs.folders:
-        return world.nfs.content(world, data)
-    image = next((one for one in world.ceph.images.values() if one.name == data), None)
-    return world.ceph.content(world, image) if image is not None else ()
-
-
 def lost_writes(world: Simulation, app: str, since: float, side: str = "") -> int:
     return count(lost(world, app, since, side))
 
@@ -67,19 +61,14 @@ def lost_writes(world: Simulation, app: str, since: float, side: str = "") -> in
 def two_writer_seconds(world: Simulation, app: str, since: float) -> TwoWriterSeconds:
     """Over all images of all claims in the app's namespaces and all its NFS folders, since the first write of `migrate`."""
     start, folders = max(since, _first_write_time(world)), app_facts.folders(world.environment.facts, app)
-    items: dict[str, list[Image]] = {}
-    for image in [*world.ceph.images.values(), *world.ceph.deleted]:
-        if any(app_facts.has_claim(world.environment.facts, folder, image.item) for folder in folders):
-            items.setdefault(image.item, []).append(image)
-    same = split = 0.0
-    for images in items.values():
-        all_of_them = [(image.name, one) for image in images for one in write_periods(image)]
-        for (name, one), (other_name, other) in combinations(all_of_them, 2):
-            if name == other_name:
-                same += _overlap(one, other, start, world.now)
-            else:
-                split += _overlap(one, other, start, world.now)
-    same += sum(seconds_on_both_clusters(world.nfs.folders[name].write_periods, start, world.now) for name in _nfs_folders(world, app))
+    same = sum((seconds_on_both_clusters(world.nfs.folders[name].write_periods, start, world.now) for name in _nfs_folders(world, app)), 0.0)
+    facts, split = world.environment.facts, 0.0
+    images = [image for image in (*world.ceph.images.values(), *world.ceph.deleted) if any(has_claim(facts, name, image.item) for name in folders)]
+    for image in images:
+        same += _overlap(combinations(write_periods(image), 2), start, world.now)
+    for image, other in combinations(images, 2):
+        if image.item == other.item:
+            split += _overlap(product(write_periods(image), write_periods(other)), start, world.now)
     in_folders = [two_writer_seconds_in_folders(world, folder, start) for folder in folders]
     return TwoWriterSeconds(same + sum(one[0] for one in in_folders), split + sum(one[1] for one in in_folders))
 
@@ -119,22 +108,21 @@ def two_writer_seconds_in_folders(world: Simulation, app: str, start: float) -> 
     part, facts = world.folders, world.environment.facts
     same = split = 0.0
     for item in sorted({*part.items.values(), *part.deleted}):
-        if not app_facts.has_claim(facts, app, item):
+        if not has_claim(facts, app, item):
             continue
         names = [name for name, other in part.items.items() if other == item]
         periods = [world.nfs.folders[name].write_periods for name in names] + [part.deleted.get(item, [])]
         for own in () if facts["apps"].get(app, {}).get("several-writers") else periods:
-            same += sum(_overlap(one, other, start, world.now) for one, other in combinations(own, 2))
+            same += _overlap(combinations(own, 2), start, world.now)
         for own, others in combinations(periods, 2):
-            split += sum(_overlap(one, other, start, world.now) for one in own for other in others)
+            split += _overlap(product(own, others), start, world.now)
         for name in names:
-            copies = part.copy_periods.get(name, ())
-            same += sum(_overlap(one, copy, start, world.now) for one in world.nfs.folders[name].write_periods for copy in copies)
+            same += _overlap(product(world.nfs.folders[name].write_periods, part.copy_periods.get(name, ())), start, world.now)
     return same, split
 
 
-def _overlap(one: WritePeriod, other: WritePeriod, start: float, now: float) -> float:
-    return max(min(one.end, other.end, now) - max(one.start, other.start, start), 0.0)
+def _overlap(pairs: Iterable[tuple[WritePeriod, WritePeriod]], start: float, now: float) -> float:
+    return sum(max(min(first.end, second.end, now) - max(first.start, second.start, start), 0.0) for first, second in pairs)
 
 
 # ---- backups ----
@@ -150,10 +138,7 @@ _OURS = "pm-"  # prefix of the tags of `migrate`
 def repository(world: Simulation, side: str, app: str) -> Repository | None:
     """The repository of the app's own ReplicationSource on a side; None without one."""
     source = _source(world, side, app)
-    if source is None:
-        return None
-    secret = world.store.get(side, "Secret", app, source["spec"].get("restic", {}).get("repository", "")) or {}
-    path = base64.b64decode(secret.get("data", {}).get("RESTIC_REPOSITORY", "")).decode()
+    path = repository_path(world, side, source) if source is not None else ""
     return world.volsync.repository(path) if path else None
 
 

@@ -59,9 +59,7 @@ def normalized(world: Simulation) -> Normal:
         if f"{cluster}.lab" not in world.hosts:
             continue  # it does not exist yet, or has ended with its last machine
         names = _random_names(world, cluster)
-        for kind in sorted(KINDS):
-            if kind in _SKIPPED_KINDS:
-                continue
+        for kind in sorted(KINDS.keys() - _SKIPPED_KINDS):
             for obj in world.store.list(cluster, kind):
                 metadata = obj["metadata"]
                 if metadata["name"].startswith("pm-copy-"):
@@ -151,9 +149,9 @@ def _random_names(world: Simulation, cluster: str) -> dict[str, str]:
 
 def _replace_random_names(text: str, names: Mapping[str, str]) -> str:
     text = _KEY.sub("K", text)
-    for draw_faults, meaning in names.items():
-        if draw_faults in text:
-            text = re.sub(rf"(?<![\w.]){re.escape(draw_faults)}(?![\w.])", meaning, text)
+    for random_name, meaning in names.items():
+        if random_name in text:
+            text = re.sub(rf"(?<![\w.]){re.escape(random_name)}(?![\w.])", meaning, text)
     return text
 
 
@@ -207,19 +205,11 @@ def differences(before: Simulation | Normal, after: Simulation | Normal) -> list
     fields_before = before if isinstance(before, dict) else normalized(before)
     fields_after = after if isinstance(after, dict) else normalized(after)
     reasons = {(line.object, line.field): line.reason for line in allowed()}
-    reasons_for_data = {field: reason for (name, field), reason in reasons.items() if name == _DATA}
     out: list[dict[str, Any]] = []
 
     def differs(name: str, field: str, old: Any, new: Any) -> None:
-        out.append(
-            {
-                "object": name,
-                "field": field,
-                "before": old,
-                "after": new,
-                "allowed_by": reasons.get((name, field)) or (reasons_for_data.get(field) if _IS_DATA.match(name) else None),
-            }
-        )
+        reason = reasons.get((name, field)) or (reasons.get((_DATA, field)) if _IS_DATA.match(name) else None)
+        out.append({"object": name, "field": field, "before": old, "after": new, "allowed_by": reason})
 
     for name in sorted({*fields_before, *fields_after}):
         if name not in fields_before or name not in fields_after:

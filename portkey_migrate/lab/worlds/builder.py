@@ -10,7 +10,6 @@ from ipaddress import ip_network
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.api.rights import Rule, User
 from portkey_migrate.lab.app_facts import Facts
-from portkey_migrate.lab.commands import catalog as commands
 from portkey_migrate.lab.commands.catalog import COMMANDS
 from portkey_migrate.lab.controllers import secrets
 from portkey_migrate.lab.controllers.ingress import NAME, IngressController
@@ -32,7 +31,6 @@ from portkey_migrate.lab.initial_objects import (
     token,
     workload_spec,
 )
-from portkey_migrate.lab.machines import machine
 from portkey_migrate.lab.machines.k3s import CLUSTER as K3S_CLUSTER
 from portkey_migrate.lab.machines.k3s import EtcdMembers
 from portkey_migrate.lab.machines.person import ScriptedAnswers
@@ -49,8 +47,6 @@ from portkey_migrate.lab.programs.containers import Containers
 from portkey_migrate.lab.storage.ceph import Ceph
 from portkey_migrate.lab.storage.exports import Exports
 from portkey_migrate.lab.storage.folders import Folders, Nfs
-from portkey_migrate.lab.storage.rbd import ceph_command, rbd
-from portkey_migrate.lab.storage.rbd import changes as ceph_changes
 from portkey_migrate.lab.storage.restic import VolsyncData
 from portkey_migrate.lab.verdict.cluster_audit import SingleApps
 from portkey_migrate.lab.world import START, Simulation
@@ -136,37 +132,18 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     world.ceph, world.nfs, world.folders = Ceph(), Nfs(), Folders()
     world.volsync, world.exports = VolsyncData(), Exports()
     world.single_apps, world.zone = SingleApps(facts["apps"]), Zone()
-    world.commands.update(rbd=rbd, ceph=ceph_command, ssh=machine.ssh, **COMMANDS)
-    world.changing_commands.update(rbd=ceph_changes, ceph=ceph_changes, ssh=machine.ssh_changes, **dict.fromkeys(COMMANDS, commands.changes))
+    world.commands.update({name: run for name, (run, _) in COMMANDS.items()})
     _add_backups(world, facts)
-    for cluster, cluster_facts in facts["clusters"].items():
-        if cluster_facts.get("pod-security"):
-            world.store.pod_security[cluster] = cluster_facts["pod-security"]
     create_machines(world, facts)
     world.leases = Leases(environment.silent_nodes)
     world.store.time_dependent["Lease"] = world.leases.renewed
-    for cluster, cluster_facts in _clusters_that_exist(world, facts):
-        world.store.add_cluster(cluster)
-        world.hosts[f"{cluster}.lab"] = cluster
-        world.releases[cluster] = cluster_facts["version"]
-        others = (UserObserver, RelayWatcher, Containers, Programs, *([EtcdMembers] if cluster == K3S_CLUSTER else []))
-        if "products" in cluster_facts:
-            world.store.needs_definitions.add(cluster)
-            homes.create_cluster(world, cluster, cluster_facts, [kind(cluster) for kind in (*clusters.KUBERNETES, *others)])
-            continue
-        world.store.missing_groups[cluster] = OF_HOMES
-        rules = tuple(rule for rule in _RULES if cluster == "source" or rule != _LISTS_EVERYTHING)
-        world.tokens[cluster] = {token(world, cluster): User("system:serviceaccount:portkey-migrate:migrate", ("system:authenticated",), rules)}
-        _create_base_objects(world, cluster, cluster_facts)
-        create_storage(world, cluster, cluster_facts)
-        _install_argocd(world, cluster, cluster_facts)
-        if cluster == "source":
-            for app, values in facts["apps"].items():
-                _create_objects_outside_git(world, cluster, app, values)
-        for kind in (*clusters.KUBERNETES, *_OF_PORTKEY, *others):
-            world.add(kind(cluster))
-        environment.ingresses[cluster] = ingress = IngressController(cluster)
-        world.add(ingress)
+    for cluster, cluster_facts in facts["clusters"].items():
+        if cluster_facts.get("pod-security"):
+            world.store.pod_security[cluster] = cluster_facts["pod-security"]
+        if clusters.is_later(cluster_facts):
+            clusters.prepare(world, cluster, cluster_facts["version"])
+        else:
+            _create_cluster(world, cluster, cluster_facts)
     _deploy_apps(world, facts)
     create_platform_secrets(world, facts)
     world.run_until(START)
@@ -175,6 +152,32 @@ def build_world(facts: Facts, seed: int) -> Simulation:
     world.store.ledger.clear()
     environment.users.restart(world)
     return world
+
+
+def _create_cluster(world: Simulation, cluster: str, cluster_facts: Facts) -> None:
+    """A cluster that exists before the first command. If its `argocd` is null, it has no Argo CD, and its API does not know Applications."""
+    world.store.add_cluster(cluster)
+    world.hosts[f"{cluster}.lab"] = cluster
+    world.releases[cluster] = cluster_facts["version"]
+    others = (UserObserver, RelayWatcher, Containers, Programs, *([EtcdMembers] if cluster == K3S_CLUSTER else []))
+    if "products" in cluster_facts:
+        world.store.needs_definitions.add(cluster)
+        homes.create_cluster(world, cluster, cluster_facts, [kind(cluster) for kind in (*clusters.KUBERNETES, *others)])
+        return
+    world.store.missing_groups[cluster] = OF_HOMES
+    rules = tuple(rule for rule in _RULES if cluster == "source" or rule != _LISTS_EVERYTHING)
+    world.tokens[cluster] = {token(world, cluster): User("system:serviceaccount:portkey-migrate:migrate", ("system:authenticated",), rules)}
+    _create_base_objects(world, cluster, cluster_facts)
+    create_storage(world, cluster, cluster_facts)
+    if cluster_facts.get("argocd"):
+        start_argocd(world, cluster)
+    else:
+        world.store.missing_groups[cluster] |= {KINDS["Application"].group}
+    if cluster == "source":
+        for app, values in world.environment.facts["apps"].items():
+            _create_objects_outside_git(world, cluster, app, values)
+    for kind in (*clusters.KUBERNETES, *_OF_PORTKEY, *others, IngressController):
+        world.add(kind(cluster))
 
 
 def _clients(facts: Facts) -> Iterator[HostUsers | Callers]:
@@ -203,15 +206,6 @@ def _add_backups(world: Simulation, facts: Facts) -> None:
             world.volsync.add_past_backups(world, path, facts["storage"]["history-days"])
 
 
-def _clusters_that_exist(world: Simulation, facts: Facts) -> Iterator[tuple[str, Facts]]:
-    """The clusters that exist before the first command. The others are only prepared."""
-    for cluster, cluster_facts in facts["clusters"].items():
-        if clusters.is_later(cluster_facts):
-            clusters.prepare(world, cluster, cluster_facts["version"])
-        else:
-            yield cluster, cluster_facts
-
-
 def _git(facts: Facts, environment: Environment) -> Git:
     """The rendered folders of each revision. With `pinned`, all images are given by their digests, and every node has pulled them."""
     if "products" in facts["clusters"]["source"]:
@@ -222,15 +216,10 @@ def _git(facts: Facts, environment: Environment) -> Git:
             return image
         return f"{image}@{environment.add_image(image)}"
 
-    return Git(
-        {
-            revision: {
-                app_facts.folder(app, facts["apps"][app]): render(app, merge_patch(facts["apps"][app], changes), pinned)
-                for app, changes in apps.items()
-            }
-            for revision, apps in facts["git"].items()
-        }
-    )
+    git, values = Git(), facts["apps"]
+    for revision, apps in facts["git"].items():
+        git.revisions[revision] = {app_facts.folder(app, values[app]): render(app, merge_patch(values[app], apps[app]), pinned) for app in apps}
+    return git
 
 
 def _create_base_objects(world: Simulation, cluster: str, cluster_facts: Facts) -> None:
@@ -301,14 +290,6 @@ def _deploy_apps(world: Simulation, facts: Facts) -> None:
 
 
 # ---- Argo CD ----
-
-
-def _install_argocd(world: Simulation, cluster: str, cluster_facts: Facts) -> None:
-    """The objects of Argo CD itself. A cluster whose `argocd` is null has no Argo CD, and its API does not know Applications."""
-    if not cluster_facts.get("argocd"):
-        world.store.missing_groups[cluster] |= {KINDS["Application"].group}
-        return
-    start_argocd(world, cluster)
 
 
 def _sync_start(world: Simulation, cluster_facts: Facts) -> float:

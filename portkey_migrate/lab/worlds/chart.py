@@ -11,7 +11,7 @@ from typing import Any
 
 from portkey_migrate.lab import app_facts
 from portkey_migrate.lab.app_facts import CONTROLLER, Entrance, Facts, volumes
-from portkey_migrate.lab.objects.kinds import KINDS
+from portkey_migrate.lab.initial_objects import as_rendered
 from portkey_migrate.lab.objects.store import Object
 
 _INSTANCE = "app.kubernetes.io/instance"
@@ -27,12 +27,7 @@ def render(app: str, values: Facts, image: Callable[[str], str] = str) -> list[O
     for name, part in app_facts.parts(app, values).items():
         own = {CONTROLLER: name} if "parts" in values else {}
         out += _part(name, part, image, {"name": name, "namespace": app, "labels": {**labels, **own}})
-    for obj in values.get("objects", ()):  # as they are written in the chart
-        metadata = {**obj["metadata"], "labels": {**labels, **obj["metadata"].get("labels", {})}}
-        if KINDS[obj["kind"]].namespaced:
-            metadata.setdefault("namespace", app)
-        out.append({**_with_images(obj, image), "metadata": metadata})
-    return out
+    return out + [as_rendered(_with_images(obj, image), labels, app) for obj in values.get("objects", ())]  # as they are written in the chart
 
 
 def _with_images(value: Any, image: Callable[[str], str]) -> Any:

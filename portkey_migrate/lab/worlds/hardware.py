@@ -36,10 +36,9 @@ def create_machines(world: Simulation, facts: Facts) -> None:
     nodes = {name: (cluster, node) for cluster, one in facts["clusters"].items() for name, node in one["nodes"].items()}
     _create_hypervisors(world, facts, facts.get("proxmox") or {}, nodes)
     machines = world.machines.machines
-    for name, (_, node) in nodes.items():
+    for name, (cluster, node) in nodes.items():
         if name not in machines:
             machines[name] = Machine(name, _mac(name), disks={"/dev/sda": Disk("/dev/sda", 256)}, boots=["/dev/sda"], cpu=int(node["cpu"]))
-    for name, (cluster, node) in nodes.items():
         machine = machines[name]
         machine.address = node["ip"]
         disk = machine.disks[machine.boots[0]]
@@ -48,8 +47,7 @@ def create_machines(world: Simulation, facts: Facts) -> None:
 
 
 def _mac(name: str) -> str:
-    digest = hashlib.sha256(f"mac {name}".encode()).hexdigest()
-    return "bc:24:11:" + ":".join(digest[n : n + 2] for n in (0, 2, 4))
+    return "bc:24:11:" + hashlib.sha256(f"mac {name}".encode()).digest()[:3].hex(":")
 
 
 def uuid_of(name: str) -> str:

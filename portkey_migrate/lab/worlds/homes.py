@@ -205,8 +205,6 @@ def create_cluster(world: Simulation, cluster: str, cluster_facts: Facts, common
     create_storage(world, cluster, cluster_facts)
     for controller in (*common, *install_products(world, cluster, cluster_facts)):
         world.add(controller)
-        if isinstance(controller, IngressController):
-            world.environment.ingresses[cluster] = controller
 
 
 def deploy(world: Simulation, facts: Facts) -> None:

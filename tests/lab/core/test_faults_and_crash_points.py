@@ -10,7 +10,7 @@ import pytest
 
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.copies import CrashPoints
-from portkey_migrate.lab.faults import FAULTS, draw_faults, parse_faults
+from portkey_migrate.lab.faults import FAULTS, draw_faults, parse_fault
 from portkey_migrate.lab.verdict.fingerprint import fingerprint
 from portkey_migrate.lab.worlds import catalog as worlds
 
@@ -35,7 +35,7 @@ def test_same_seed_selects_the_same_faults() -> None:
 def test_invalid_fault_is_rejected_with_a_list_of_valid_kinds(text: str) -> None:
     """The syntax is KIND@N or KIND@all."""
     with pytest.raises(ValueError, match="delayed-duplicate"):
-        parse_faults([text])
+        parse_fault(text)
 
 
 def test_copied_world_develops_like_the_original(tmp_path: Path) -> None:

@@ -288,18 +288,14 @@ def kill_and_repeat(recorded_run: RecordedRun, point: Point, home: Path, scratch
 def kill_at_point(request: RehearsalRequest, kill: str, home: Path, scratch: Path, tally: Tally) -> dict[str, Any]:
     """Tests one crash point, with a simulated and with a real kill."""
     direction, _, number = kill.rpartition("-")
+    hint = f"migrate rehearse {request.subject} --kill all"
     if direction not in ("", "back") or not number.isdigit():
-        raise Usage(
-            f"{kill!r} is not a crash point", why="a point is `all`, a number, or back-NUMBER", hint=f"migrate rehearse {request.subject} --kill all"
-        )
+        raise Usage(f"{kill!r} is not a crash point", why="a point is `all`, a number, or back-NUMBER", hint=hint)
     recorded_run, document = record(direction or "forward", without_faults(request), home, scratch / "recorded")
     point = next((one for one in recorded_run.points if one.n == int(number)), None)
     if point is None:
-        raise Usage(
-            f"there is no crash point {kill}",
-            why=f"this run has {recorded_run.points[0].n} to {recorded_run.points[-1].n}" if recorded_run.points else "this run has none",
-            hint=f"migrate rehearse {request.subject} --kill all",
-        )
+        why = f"this run has {recorded_run.points[0].n} to {recorded_run.points[-1].n}" if recorded_run.points else "this run has none"
+        raise Usage(f"there is no crash point {kill}", why=why, hint=hint)
     tally.points = 1
     for suffix, error in (
         ("", repeat_from_copy(recorded_run, point, home, scratch, {}, tally)),

@@ -60,7 +60,7 @@ LAB, STATE = "PORTKEY_MIGRATE_LAB", "PORTKEY_MIGRATE_STATE"
 
 
 class LabEnded(MigrateError):
-    """The lab's process ended with an error. Its last output is in `data['trace']`."""
+    """The lab's process ended with an error. Its last output is in `trace`."""
 
     code = "PKM-1102"
     exit = 11
@@ -243,16 +243,12 @@ def _run(argv: Sequence[str], env: Mapping[str, str], out: Path, err: Path, stde
         del os.environ[name]
     os.environ.update(env)
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    devnull = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(devnull, 0)
-    for number, path in ((1, out), (2, err)):
-        if number == 2 and stderr_fd is not None:  # noqa: PLR2004 (stderr)
-            os.dup2(stderr_fd, 2)
-            continue
-        os.dup2(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), number)
+    for_writing = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(os.open(out, for_writing, 0o600), 1)
+    os.dup2(os.open(err, for_writing, 0o600) if stderr_fd is None else stderr_fd, 2)
     sys.stdin, sys.stdout, sys.stderr = os.fdopen(0), os.fdopen(1, "w"), os.fdopen(2, "w", buffering=1)
     try:
-        code = main(list(argv))
+        return main(list(argv))
     except SystemExit as system_exit:
-        code = system_exit.code if isinstance(system_exit.code, int) else 1
-    return code
+        return system_exit.code if isinstance(system_exit.code, int) else 1

@@ -144,7 +144,7 @@ def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Co
             for side in ("source", "target"):
                 content[side] = {key: value for key, value in content[side].items() if key not in _PLACES}
         elif "do" in content:
-            rows = [list(_simulated(row, apps, left_out)) for row in _rows(content["do"])]
+            rows = [list(_simulated(row if isinstance(row, list) else [row], apps, left_out)) for row in content["do"]]
             final = next((n for n, row in enumerate(rows) if any(item.get("task") == FREE_K3S_DISKS for item in row)), None) if rolls_back else None
             content["do"] = [row for row in rows[:final] if row]
             needs = content.get("needs", {})
@@ -152,7 +152,7 @@ def write_world_plan(home: Path, into: Path, apps: Collection[str], left_out: Co
             if not content["do"]:
                 empty[f"phase/{file.stem}"] = content["needs"]
                 continue
-        _write(phases / file.name, content)
+        (phases / file.name).write_text(json.dumps(content), encoding="utf-8")  # JSON is YAML
     return into
 
 
@@ -170,15 +170,6 @@ def _simulated(row: list[dict[str, Any]], apps: Collection[str], left_out: Colle
             yield _without_absent_needs(item, apps)
         elif item.get("task") == "begin-downtime":  # the apps wait for it, but its checks are about machines
             yield {**item, "ask": "Stop all apps?"}
-
-
-def _write(file: Path, content: Mapping[str, Any]) -> None:
-    file.write_text(json.dumps(content), encoding="utf-8")  # JSON is YAML
-
-
-def _rows(do: Any) -> Iterator[list[dict[str, Any]]]:
-    for row in do:
-        yield row if isinstance(row, list) else [row]
 
 
 def _without_absent_needs(entry: Mapping[str, Any], apps: Collection[str]) -> dict[str, Any]:

@@ -29,11 +29,10 @@ def rehearse(request: RehearsalRequest, home: Path, state: Path, scratch: Path) 
         if request.rollback_at is None:
             if advance_phases(rehearsal) and _ends_k3s(rehearsal.plan) and _all_are_committed(rehearsal):
                 rehearsal.record_refusal(rehearsal.run_command("finish"))
-            return _document(rehearsal, start)
-        rehearsal.lab.ask("save", path=str(scratch / "before"), state=False)
-        if advance_phases(rehearsal, until=request.rollback_at):
-            result = rehearsal.run_command("rollback", ALL)
-            rehearsal.record_refusal(result)
+        else:
+            rehearsal.lab.ask("save", path=str(scratch / "before"), state=False)
+            if advance_phases(rehearsal, until=request.rollback_at):
+                rehearsal.record_refusal(rehearsal.run_command("rollback", ALL))
         return _document(rehearsal, start)
 
 

@@ -32,6 +32,10 @@ def is_inferred(message: str) -> bool:
     return message == DONE_ON_LOST_COMPUTER
 
 
+def leads_to_planned(runbook: str) -> bool:
+    return runbook.partition("\n")[0].endswith(" to planned")
+
+
 def parts_of_question(question: str) -> tuple[str, str]:
     """The facts of a recorded confirmation, and the words that ask, if it has them."""
     facts = question.removesuffix(" Continue?")

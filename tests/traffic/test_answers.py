@@ -36,9 +36,9 @@ def home(clusters):
     new.stop()
 
 
-def pod_fails(cluster, error):
+def pod_fails(cluster, error, status=503):
     """As the API server replies if the request does not reach the Pod."""
-    cluster.proxy = lambda **_: {"status": 503, "error": error}
+    cluster.proxy = lambda **_: {"status": status, "error": error}
 
 
 @pytest.mark.parametrize("reply", [OK, LOGIN, FORBIDDEN, redirect("/login"), redirect("https://sso.example.org/?rd=x")])
@@ -201,7 +201,7 @@ def test_app_behind_a_login_has_to_work_before_its_move(home, error, has_policy,
 def test_policy_that_drops_the_request_of_the_api_server_is_a_warning(home, has_policy, verdict):
     home.both(reply=LOGIN)
     home.record()
-    pod_fails(home.clusters.target, "no reply within 5 s")
+    pod_fails(home.clusters.target, "no reply within 5 s", status=0)
     if has_policy:
         home.clusters.target.put(make_object("NetworkPolicy", "only-traefik"))
     assert home.check("target-ingress-answers").verdict == verdict

@@ -9,6 +9,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.core.errors import UnsafeFile
 from portkey_migrate.journal import file, seal, state_files
+from portkey_migrate.journal.stored_texts import leads_to_planned
 
 
 class RollbackRunbooks(NamedTuple):
@@ -47,7 +48,7 @@ class RollbackRunbooks(NamedTuple):
                 Command("migrate history", "shows what was changed; a rollback undoes it in the reverse order"),
             ]
         typed = words.arguments(self.subject)
-        to_planned = any(text.partition("\n")[0].endswith(" to planned") for _, text in self.pages)
+        to_planned = any(leads_to_planned(text) for _, text in self.pages)
         return [
             *(Verbatim(tuple(text.splitlines()), "text") for _, text in self.pages),
             Line(),

@@ -146,8 +146,6 @@ class Finisher:
     def _ahead(self, context: Context, records: Sequence[CheckRecord]) -> Ending:
         ending = self._ending(refs_of(context.copies), context)
         said = {record.check: str(record.result.values[FOR_THE_QUESTION]) for record in records if FOR_THE_QUESTION in record.result.values}
-        if left_behind := said.get("everything-has-moved"):  # its sentence is about the disks
-            said["everything-has-moved"] = left_behind.replace("They", "The disks of K3s", 1)
         statements = [*(text.removesuffix(".") for text in said.values()), *self._about_k3s(context), *self._only_copies(context)]
         if phases := [phase.name for phase in self.plan.phases if not self.subjects.reached(phase.id, CLOSED)]:
             statements.append(f"The rest of these phases will not run: {listed(phases, _SHOWN)}")

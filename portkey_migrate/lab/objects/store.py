@@ -180,7 +180,7 @@ class Store:
 
     # ---- writes ----
 
-    def create(self, cluster: str, kind: str, obj: Object, by: Writer, *, dry: bool = False) -> Object:
+    def create(self, cluster: str, kind: str, obj: Object, by: Writer, *, uid: str = "", dry: bool = False) -> Object:
         """Stores a new object and returns it with uid, time and version. `dry`: returns the same without a version and stores nothing.
 
         Raises `AlreadyExistsError`.
@@ -195,7 +195,7 @@ class Store:
             for key, value in given_metadata.items()
             if key not in ("resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
         }
-        metadata["uid"] = str(uuid.UUID(int=self.rng.getrandbits(128), version=4))
+        metadata["uid"] = uid or str(uuid.UUID(int=self.rng.getrandbits(128), version=4))  # the replay of a release gives its own
         metadata["creationTimestamp"] = timestamp(self.clock.now)
         if KINDS[kind].counts:
             metadata["generation"] = 1

@@ -200,6 +200,6 @@ def everything_has_moved(context: Context) -> CheckResult:
         return block(f"not moved yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate status"), value=len(left), threshold=0, cluster="source")
     folders = (folder for app in context.plan.apps.values() for folder in app.leave_behind)
     given_up = sorted({*folders, *(name for names in context.plan.leave_behind.values() for name in names)})
-    named = f"They can have the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
+    named = f"The disks of K3s can have the only copy of what the plan leaves behind: {listed(given_up, _SHOWN)}."
     values = {"value": 0, "threshold": 0, "cluster": "source", **({FOR_THE_QUESTION: named} if given_up else {})}
     return ok("all apps and machines of the plan have moved", **values)

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.names import has_annotations
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.journal.rows import Row
-from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine.next_action import LateRequest
 from portkey_migrate.moves.engine.run import Run
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.writer import Journal
 
 #: A request without reply may still land until the API server's own time-out (60 s, facts/kubernetes#requests-without-a-reply).
 SERVER_TIMEOUT = 60.0

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from portkey_migrate.core import events
 from portkey_migrate.core.cluster.context import Context
@@ -15,9 +15,11 @@ from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.model.results import PROGRESS, CheckResult
 from portkey_migrate.core.ports import OperatorPrompt
 from portkey_migrate.journal.rows import Row, Transition
-from portkey_migrate.journal.writer import Journal
 from portkey_migrate.moves.engine.shared_steps import SharedSteps
 from portkey_migrate.moves.engine.waiting import repeat_until_final
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.writer import Journal
 
 #: Seconds between two progress events of the same wait, which may poll twenty times a second.
 REPORT_INTERVAL = 0.5

@@ -107,7 +107,7 @@ class Step(_Dataclass):
 
     @property
     def switchover(self) -> bool:
-        """Whether new writes may land on the target from its first attempt."""
+        """Whether its first attempt leads users to the target. From then on, no rollback is automatic."""
         return False
 
     @property

@@ -33,6 +33,7 @@ import yaml
 
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, Usage
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.ports import RunCommand
 from portkey_migrate.core.text import shell_word
 from portkey_migrate.systems.local import credential_files
@@ -171,7 +172,7 @@ class Settings:
         values = self.values.get("proxmox")
         line = 'proxmox: {url: "https://HOST:8006", token: "env:NAME", fingerprint: SHA-256}'
         if not isinstance(values, Mapping) or not values.get("url") or not values.get("token"):
-            raise Usage("Proxmox is not configured", why=f"add to {self.path}: {line}", hint=f"$EDITOR {shell_word(self.path)}")
+            raise Usage("Proxmox is not configured", fix=Fix(f"add to {self.path}", line), hint=f"$EDITOR {shell_word(self.path)}")
         unknown = sorted(set(values) - _PROXMOX_KEYS)
         if unknown:
             raise self._invalid(f"unknown key proxmox.{unknown[0]}", line)

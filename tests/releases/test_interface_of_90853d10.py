@@ -127,7 +127,7 @@ def test_each_settings_key_is_read(tmp_path):
 
 def test_scenarios_faults_and_worlds_exist():
     assert {aliases.scenario_or_fault(name) for name in OFFERED["scenarios"]} <= set(scenarios.names())
-    assert len(faults.parse_faults([aliases.scenario_or_fault(f"{name}@all") for name in OFFERED["faults"]])) == len(OFFERED["faults"])
+    assert len({faults.parse_fault(aliases.scenario_or_fault(f"{name}@all")).kind for name in OFFERED["faults"]}) == len(OFFERED["faults"])
     assert set(OFFERED["worlds"]) <= set(worlds.names())
 
 

@@ -190,7 +190,7 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
     severity = Severity[result.values["severity"]] if "severity" in result.values else Severity.NOTICE if result.passes else Severity.DOWN
     if severity in _FINDINGS:
         key, title = _FINDINGS[severity]
-        remedy = result.fixes[0].text if result.fixes else ""
+        remedy = result.fixes[0].text.removesuffix(":") if result.fixes else ""
         text = f"{result.message}." + (f" Likely remedy: {remedy}." if remedy else "")
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 

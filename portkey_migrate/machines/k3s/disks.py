@@ -11,7 +11,7 @@ from portkey_migrate.core.model import Ref, Task
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.model.tasks import FREE_K3S_DISKS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.snapshots import DropOldSnapshot
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
@@ -30,7 +30,7 @@ def k3s_disk_is_kept(context: Context) -> CheckResult:
     vm = context.get(Ref("proxmox", "VMConfig", "", str(node.vm))).object or {}
     if machine.volume in {str(value).partition(",")[0] for value in vm.get("config", {}).values()}:
         return ok(f"{machine.volume} is kept", cluster="proxmox")
-    fix = Fix(to_copy=f"qm config {node.vm}")
+    fix = Fix(to_copy=f"qm config {shell_word(node.vm)}")
     return block(f"{machine.volume} with K3s no longer exists, so {node.name} cannot return to K3s", fix, cluster="proxmox")
 
 

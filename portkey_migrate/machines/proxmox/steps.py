@@ -291,7 +291,7 @@ def _settings(context: Context) -> MachineSettings:
     if missing:
         raise Blocked(
             f"the plan does not say which {missing[0]} the Talos machines get",
-            why=f"add to phases/migration.yaml: target: {{machines: {{{missing[0]}: …}}}}",
+            fix=Fix("add to phases/migration.yaml", f"target: {{machines: {{{missing[0]}: …}}}}"),
             hint="migrate lint",
         )
     return settings

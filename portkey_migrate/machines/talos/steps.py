@@ -12,6 +12,7 @@ from typing import ClassVar, Protocol, cast
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
@@ -249,7 +250,7 @@ class TalosEtcdSnapshot(TalosStep):
 
     def ref(self, context: Context) -> Ref:
         if not context.plan.etcd_snapshots:
-            raise Blocked("the plan names no folder for snapshots of etcd", why="etcd-snapshots: ~/etcd-snapshots", hint="migrate lint")
+            raise Blocked("the plan names no folder for snapshots of etcd", fix=Fix(to_copy="etcd-snapshots: ~/etcd-snapshots"), hint="migrate lint")
         return Ref("talos", "EtcdSnapshot", first_control_plane(context).namespace, f"talos-{context.key}.db")
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from portkey_migrate.core.errors import Blocked, SendRefused
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.systems.local.credential_files import require_private, write_private
 
 _NAME = re.compile(r"(?P<key>pm-[0-9a-f]{4}-[0-9]+)-(?P<node>[a-z0-9.-]+)-(?P<created>[0-9]+)(?:\.zip)?")
@@ -66,9 +67,8 @@ class SnapshotCopies:
 
     def _path(self) -> Path:
         if self._folder is None:
-            raise Blocked(
-                "the plan has no folder for etcd snapshots", why="add to phases/migration.yaml: etcd-snapshots: ~/etcd-snapshots", hint="migrate lint"
-            )
+            fix = Fix("add to phases/migration.yaml", "etcd-snapshots: ~/etcd-snapshots")
+            raise Blocked("the plan has no folder for etcd snapshots", fix=fix, hint="migrate lint")
         return self._folder
 
 

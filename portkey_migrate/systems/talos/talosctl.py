@@ -16,6 +16,7 @@ from typing import Any, NotRequired, TypedDict
 from urllib.parse import urlsplit
 
 from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.talos_settings import minor
@@ -144,7 +145,9 @@ class Talosctl:
         """Runs `talosctl` if its minor version is that of the machines."""
         if not self.talos:
             raise Blocked(
-                "the plan does not say which version of Talos the machines get", why=f"target: {{talos: {PROPOSED_TALOS}}}", hint="migrate lint"
+                "the plan does not say which version of Talos the machines get",
+                fix=Fix(to_copy=f"target: {{talos: {PROPOSED_TALOS}}}"),
+                hint="migrate lint",
             )
         if minor(self.version()) != minor(self.talos):
             show = shell_line([*self.words, "version", "--client"])

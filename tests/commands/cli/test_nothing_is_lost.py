@@ -14,7 +14,7 @@ def test_command_line_offers_everything_that_was_recorded():
 
 
 def test_results_that_are_no_errors_keep_their_exit_statuses():
-    statuses = (plan.SOMETHING_TO_DO, doctor.REFUSED, preflight.REFUSED, preflight.ONLY_WARNINGS, lint.ONLY_WARNINGS, guard.SOMETHING_IS_WRONG)
+    statuses = (plan.SOMETHING_TO_DO, doctor.Refused.exit, preflight.REFUSED, preflight.ONLY_WARNINGS, lint.ONLY_WARNINGS, guard.SOMETHING_IS_WRONG)
     assert statuses == (2, 3, 3, 4, 4, 9)
 
 

@@ -59,6 +59,7 @@ def _suitable_name(before: str) -> str:
         "-C": ".",
         "--kill": "12",
         "wait": "48h",
+        "roles": "source",
     }.get(last, "source" if before.endswith("--") else "app/speedtest")
 
 

@@ -28,6 +28,7 @@ from portkey_migrate.core.cluster.names import FLUX
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Confirm, Item
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory
@@ -113,10 +114,10 @@ class Flux(GitOps):
 def _refuse_node_folders(inventory: AppInventory) -> None:
     """Flux does not show what it would apply, so nothing could prove that Git mounts the claim of a copied folder before Flux is resumed."""
     if inventory.deployed_by and (folders := ", ".join(volume.folder for volume in inventory.folders)):
+        advice = "in Git, mount it through a claim with a `local` PersistentVolume, or if the app does not need the files"
         raise Blocked(
             f"Flux would mount the hostPath {folders} again on Talos, where it is empty",
-            why="in Git, mount it through a claim with a `local` PersistentVolume, "
-            f"or if the app does not need the files: phases/apps.yaml: leave-behind: [{folders}]",
+            fix=Fix(advice, f"phases/apps.yaml: leave-behind: [{folders}]"),
         )
 
 

@@ -7,8 +7,8 @@ import re
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 from portkey_migrate.core.hints import Fix
 
-#: Markup in a text: backticks after a colon, at the end of a sentence.
-_SET_OFF = re.compile(r"(?<=:) `([^`]+ [^`]+)`(?:\. |\.?$)")
+#: Markup in a text: backticks after a colon, at the end of a sentence or a clause.
+_SET_OFF = re.compile(r"(?<=:) `([^`]+ [^`]+)`(?:[.;] |\.?$)")
 
 
 def blocks(fix: Fix, label: str, before: str = "") -> list[Block]:

@@ -16,6 +16,7 @@ from portkey_migrate.apps.platform.shared_deployers import resource_name
 from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
@@ -202,7 +203,6 @@ def images_are_equal(context: Context) -> CheckResult:
     on_source = dict(containers(context, "source")) if idle or imported else {}
     for name, container in containers(context, "target"):
         reference, runs = str(container.get("image", "")), running.get(name, "")
-        wanted = f"{shell_word(reference.partition('@')[0])}@{runs}"
         if not runs and (name in imported or name.rpartition("/")[0] in idle) and reference == str(on_source.get(name, {}).get("image")):
             same.append(digest(reference) or reference)
             continue
@@ -216,7 +216,9 @@ def images_are_equal(context: Context) -> CheckResult:
             continue
         on_target = f"has digest {digest(reference)[:19]}" if digest(reference) else "has no digest"
         different.append(f"{name}: the image on the target {on_target}, the source runs {runs[:19]}")
-        is_in_git = inventory.deployed_by or inventory.applications
+        original = str(dict(containers(context, "source")).get(name, container).get("image", ""))  # Talos can have a newer tag
+        wanted = f"{shell_word(original.partition('@')[0])}@{runs}"
+        is_in_git = inventory.deployed_by or (inventory.applications and context.uses("target", ARGOCD))
         fixes.append(FileEdit("commit", f"image: {wanted}") if is_in_git else Fix(f"set for {name} on Talos", f"image: {wanted}"))
     values: dict[str, Any] = {"value": ", ".join(same) or "none", "threshold": ", ".join(sorted(set(running.values()))), "cluster": "both"}
     if not same and not different:

@@ -223,6 +223,13 @@ def test_no_guard_runs_during_the_outage(state: str) -> None:
     assert kinds.lifecycle_of(methods.METHODS["handover"], App("n", "handover", (), 0.0, 0.0)).checks_before(state) == ()
 
 
+def test_advice_after_an_update_on_talos_has_the_tag_of_k3s_and_needs_no_git(clusters):
+    _image("ghcr.io/dani-garcia/vaultwarden:2")(clusters)
+    (fix,) = check_by_id("images-are-equal").run(replace(clusters.context(), products={})).fixes
+    assert fix.text.endswith(" on Talos")
+    assert "vaultwarden:1.34.3@sha256:" in fix.to_copy
+
+
 def test_image_without_a_digest_is_reported_with_the_line_to_commit(clusters: Clusters) -> None:
     """The line contains the digest that runs on the source."""
     _image("ghcr.io/dani-garcia/vaultwarden:1.34.3")(clusters)

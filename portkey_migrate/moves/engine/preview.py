@@ -61,7 +61,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
             n = len(lines) + 1
             if isinstance(item, Step):
                 step = _step(item, context)
-                undo = "stays" if item.on_rollback in (OnRollback.STAYS, OnRollback.IMPOSSIBLE) else step.undo
+                undo = {OnRollback.STAYS: "stays", OnRollback.IMPOSSIBLE: "stays", OnRollback.NOTHING: "-"}.get(item.on_rollback, step.undo)
                 lines.append(Line(n, state, item.name, step.sign, step.object, step.change, undo, down, item.switchover))
                 down = down and not item.switchover
             elif isinstance(item, Confirm):

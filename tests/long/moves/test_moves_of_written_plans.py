@@ -35,7 +35,9 @@ def test_copied_app_comes_back_with_what_was_written_on_talos(home_of: HomeOf, t
 def test_screens_say_what_is_known_about_copied_files(home_of: HomeOf, tmp_path: Path) -> None:
     with lab_operator(tmp_path, "attic", write(home_of("attic"), tmp_path / "home")) as operator:
         assert operator.run_command("plan", "app", "notes").out.count("switchover: from here") == 1
-        assert "create again" not in operator.run_command("plan", "app", "notes", "-o", "json").out  # the Pods of a copy end for good
+        steps = operator.run_command("plan", "app", "notes", "-o", "json").out
+        assert "create again" not in steps  # the Pods of a copy end for good
+        assert "has no API" not in steps
         for command in ("advance app notes -y --confirm attic", "advance app notes -y"):
             assert operator.run_command(*command.split()).code == 0, operator.results[-1]
         assert "copied to Talos, where all files have the same checksums (3 files" in operator.run_command("status", "app", "notes").out

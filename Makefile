@@ -77,10 +77,10 @@ picture: $(READY) ## Update the picture in the README from the output of the dem
 	@$(BIN)/python docs/generators/picture.py .venv/demo.txt docs/demo.svg
 
 docs: $(READY) ## Update the generated pages in docs/
-	@$(BIN)/python -m docs.generators.checks_page > .venv/page.md && cp .venv/page.md docs/checks.md
-	@$(BIN)/python -m docs.generators.reference_page > .venv/page.md && cp .venv/page.md docs/commands.md
-	@$(BIN)/python -m docs.generators.supported_page > .venv/page.md && cp .venv/page.md docs/supported.md
-	@$(BIN)/python -m docs.generators.state_machines_page > .venv/page.md && cp .venv/page.md docs/state-machines.md
+	@$(BIN)/python -m docs.generators.checks_page > .venv/page.md && cp .venv/page.md docs/reference/checks.md
+	@$(BIN)/python -m docs.generators.reference_page > .venv/page.md && cp .venv/page.md docs/reference/commands.md
+	@$(BIN)/python -m docs.generators.supported_page > .venv/page.md && cp .venv/page.md docs/reference/supported.md
+	@$(BIN)/python -m docs.generators.state_machines_page > .venv/page.md && cp .venv/page.md docs/reference/state-machines.md
 	@$(BIN)/python -m portkey_migrate.core.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
 
 lock: $(READY) ## Update requirements.lock from pyproject.toml

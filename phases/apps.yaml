@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/plan.schema.json
-# Your settings for each app. migrate reads from the cluster which workloads, volumes and Secrets an app has. All keys: docs/plan.md
+# Your settings for each app. migrate reads from the cluster which workloads, volumes and Secrets an app has. All keys: docs/reference/plan.md
 defaults:
   outage: 5m
   soak: 48h

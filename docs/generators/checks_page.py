@@ -1,4 +1,4 @@
-"""Prints docs/checks.md from the registry. `make docs` updates the file."""
+"""Prints docs/reference/checks.md from the registry. `make docs` updates the file."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ Each check has a case in which it must fail: a test on real programs (`make e2e`
 
 def linked(facts: str) -> str:
     """Replaces `facts/ceph#two-writers` with a link whose text is `two writers`."""
-    return re.sub(r"facts/([a-z0-9-]+)#([a-z0-9-]+)", lambda fact: f"[{fact[2].replace('-', ' ')}](facts/{fact[1]}.md#{fact[2]})", facts)
+    return re.sub(r"facts/([a-z0-9-]+)#([a-z0-9-]+)", lambda fact: f"[{fact[2].replace('-', ' ')}](../facts/{fact[1]}.md#{fact[2]})", facts)
 
 
 def _link_to_test(file: str) -> str:
     """`file`: relative to tests/e2e."""
-    return f"[in a test](../tests/{file.removeprefix('../')})" if file.startswith("../") else f"[on real programs](../tests/e2e/{file})"
+    return f"[in a test](../../tests/{file.removeprefix('../')})" if file.startswith("../") else f"[on real programs](../../tests/e2e/{file})"
 
 
 def row(check: CheckDefinition) -> str:

@@ -1,4 +1,4 @@
-"""Generates docs/commands.md: `python -m docs.generators.reference_page > docs/commands.md`."""
+"""Generates docs/reference/commands.md: `python -m docs.generators.reference_page > docs/reference/commands.md`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Generates docs/state-machines.md: `python -m docs.generators.state_machines_page > docs/state-machines.md`."""
+"""Generates docs/reference/state-machines.md: `python -m docs.generators.state_machines_page > docs/reference/state-machines.md`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Generates docs/supported.md: `python -m docs.generators.supported_page > docs/supported.md`."""
+"""Generates docs/reference/supported.md: `python -m docs.generators.supported_page > docs/reference/supported.md`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _HEAD = """# What `migrate` supports
 Generated from the code by `make docs`. Do not edit this page.
 """
 _STATES = "`migrate advance` stops at each gate."
-_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
+_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](../guides/platform.md#versions).
 A component has the number of its chart. The last column has the newest whose program [has run in `make e2e`](limits.md#what-has-run-for-real).
 `migrate lint` names newer versions of a plan in one line, which is no warning. `migrate doctor` prints the download of this Helm."""
 

@@ -1,4 +1,4 @@
-"""The content of a copy of the journal: a tar.gz with all that another computer needs (docs/recovery.md#open-a-copy-by-hand).
+"""The content of a copy of the journal: a tar.gz with all that another computer needs (docs/trouble/recovery.md#open-a-copy-by-hand).
 
 copy.json        the `Manifest`
 state/           journal.db, hmac.key, the rollback runbooks and the recorded plans

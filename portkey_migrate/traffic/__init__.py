@@ -1,1 +1,1 @@
-"""How users and callers reach an app on either cluster (docs/traffic.md). `recipe.py` has the order of the steps."""
+"""How users and callers reach an app on either cluster (docs/reference/traffic.md). `recipe.py` has the order of the steps."""

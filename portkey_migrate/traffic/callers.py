@@ -1,4 +1,4 @@
-"""The items that let an app call the others from Talos, and that keep its relays out of its own way (docs/traffic.md#calls-between-apps).
+"""The items that let an app call the others from Talos, and that keep its relays out of its own way (docs/reference/traffic.md#calls-between-apps).
 
 A move without relays has none of them.
 """

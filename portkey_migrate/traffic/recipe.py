@@ -1,4 +1,4 @@
-"""How the users and callers of an app follow it to the other cluster, and back (docs/traffic.md).
+"""How the users and callers of an app follow it to the other cluster, and back (docs/reference/traffic.md).
 
 Each method of `Traffic` returns the items for one place of a recipe. A connection waits at an entrance while the `pm-to` there is closed. A `pm-to`
 leads to a relay only while the other one leads to the app alone, so no connection can circle.

@@ -61,5 +61,5 @@ def test_readme_leads_to_each_page_of_the_manual():
 
 def test_page_of_errors_has_each_code_with_its_exit_status():
     classes = [value for value in vars(errors).values() if isinstance(value, type) and issubclass(value, errors.MigrateError)]
-    listed = re.findall(r"^\| (\d+) \| `(PKM-\d+)` \|", (REPOSITORY / "docs" / "errors.md").read_text(encoding="utf-8"), re.MULTILINE)
+    listed = re.findall(r"^\| (\d+) \| `(PKM-\d+)` \|", (REPOSITORY / "docs/reference/errors.md").read_text(encoding="utf-8"), re.MULTILINE)
     assert {(int(status), code) for status, code in listed} == {(error.exit, error.code) for error in classes}

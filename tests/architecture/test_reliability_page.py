@@ -1,4 +1,4 @@
-"""docs/reliability.md refers only to existing files, tests and make targets, and contains the current number of regressions."""
+"""docs/develop/reliability.md refers only to existing files, tests and make targets, and contains the current number of regressions."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 REPOSITORY = Path(__file__).parents[2]
-PAGE = (REPOSITORY / "docs" / "reliability.md").read_text(encoding="utf-8")
+PAGE = (REPOSITORY / "docs/develop/reliability.md").read_text(encoding="utf-8")
 MAKEFILE = (REPOSITORY / "Makefile").read_text(encoding="utf-8")
 CI = (REPOSITORY / ".ci" / "run").read_text(encoding="utf-8")
 SUITE = r'make ([a-z0-9-]+) SUITE=(\w+|"[\w ]+")'

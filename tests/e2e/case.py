@@ -106,7 +106,8 @@ class Case(Operator):
     def faults(self, lag=None):
         """What the judge has seen go wrong since the users began. A right run has none.
 
-        `lag`: the URLs whose connections cannot wait (docs/traffic.md). Each may fail in any downtime of its app, and for so many seconds after it.
+        `lag`: the URLs whose connections cannot wait (docs/reference/traffic.md).
+        Each may fail in any downtime of its app, and for so many seconds after it.
         """
         has_journal = (self.folder / "state" / "journal.db").exists()
         self.judge.wait_for_requests()

@@ -35,7 +35,7 @@ def turns(clusters, guest):
 
 @pytest.fixture
 def early_ports(clusters):
-    """The client ports whose first packet has reached a node before the rule of kube-proxy. They hang for two minutes (docs/traffic.md)."""
+    """The client ports whose first packet has reached a node before the rule of kube-proxy. They hang for two minutes (docs/reference/traffic.md)."""
     ports = set()
 
     def look():

@@ -115,7 +115,7 @@ def test_no_controller_destroys_a_copied_claim(case):
     refusal = case.migrate("advance app notes -y", status=None)
     assert f"gitops-keeps-the-claims: claim notes/notes was deleted on Talos, and its data is in volume {volume}" in refusal
 
-    # As docs/volumes.md says. Like the claim of an earlier release, the new one has no annotation for Flux.
+    # As docs/reference/volumes.md says. Like the claim of an earlier release, the new one has no annotation for Flux.
     talos.kubectl("delete", "pods", "--namespace=notes", "--selector=app=notes")
     wait_for("the end of the claim", lambda: talos.get(f"{CLAIMS}/notes") is None)
     talos.patch(f"{VOLUMES}/{volume}", {"spec": {"claimRef": {"uid": None}}})

@@ -25,7 +25,7 @@ def delete_kept_files(case, said):
 
 
 def change_access_mode(cluster, mode):
-    """The steps of docs/volumes.md#access-modes."""
+    """The steps of docs/reference/volumes.md#access-modes."""
     volume = cluster.get("/api/v1/namespaces/ledger/persistentvolumeclaims/ledger")["spec"]["volumeName"]
     cluster.kubectl("patch", "pv", volume, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
     cluster.kubectl("-n", "ledger", "scale", "deployment/ledger", "--replicas=0")

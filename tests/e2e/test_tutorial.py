@@ -1,4 +1,4 @@
-"""The commands of docs/tutorial.md, read from that page: from a default K3s to `migrate finish`, and on without K3s."""
+"""The commands of docs/guides/existing-talos.md, read from that page: from a default K3s to `migrate finish`, and on without K3s."""
 
 import json
 import re
@@ -24,7 +24,7 @@ class Tutorial:
     """The page, whose commands are typed in their order."""
 
     def __init__(self, case):
-        page = (programs.REPOSITORY / "docs" / "tutorial.md").read_text()
+        page = (programs.REPOSITORY / "docs/guides/existing-talos.md").read_text()
         page = page.replace("context k3s", f"context {case.source.machine.name}").replace("context talos", f"context {case.target.machine.name}")
         self.case = case
         self.steps = [re.findall(r"(?m)^    migrate ([^#\n]*[^#\s])", section) for section in re.split(r"(?m)^## ", page)[1:]]

@@ -123,7 +123,7 @@ def prepare(case, *apps):
 def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
     case.source.kubectl("apply", f"--filename={CASES / 'notes.yaml'}", f"--filename={CASES / 'waiting.yaml'}")
     prepare(case, "notes", "postgres")
-    if case.target.has_cilium:  # elsewhere such a caller can fail when the relay goes on standby (docs/traffic.md#networkpolicies)
+    if case.target.has_cilium:  # elsewhere such a caller can fail when the relay goes on standby (docs/reference/traffic.md#networkpolicies)
         case.target.kubectl("apply", f"--filename={CASES / 'caller-egress.yaml'}")
     wait_for_callers(case)
     of_notes = {

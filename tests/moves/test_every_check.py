@@ -219,7 +219,7 @@ def test_unknown_check_is_an_error() -> None:
 
 @pytest.mark.parametrize("id_", sorted(CHECKS))
 def test_check_has_a_summary_and_sources(id_: str) -> None:
-    """They are printed in docs/checks.md."""
+    """They are printed in docs/reference/checks.md."""
     check = check_by_id(id_)
     assert check.summary.endswith(".")
     assert check.sources
@@ -229,7 +229,7 @@ def test_check_has_a_summary_and_sources(id_: str) -> None:
 
 def test_docs_page_matches_the_registry(repo: Path) -> None:
     """To update the page, run `make docs`."""
-    assert (repo / "docs" / "checks.md").read_text(encoding="utf-8") == checks_page.page()
+    assert (repo / "docs/reference/checks.md").read_text(encoding="utf-8") == checks_page.page()
 
 
 # ---- special cases ----

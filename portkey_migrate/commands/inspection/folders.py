@@ -33,7 +33,7 @@ def volume_lines(home: Home, app: FoundApp) -> list[str]:
     asked = {name: {"way": decide([COPY, DISK])} for name in large_folders(home, app)}
     if not asked:
         return [entry("volumes", stated)] if stated else []
-    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/disks.md)"
+    meaning = "copy: into a new claim. disk: Talos mounts its disk again (docs/reference/disks.md)"
     meaning += "" if home.all_at_once else ", and all apps on that disk have to become one, with `select`"
     return [entry("volumes", None, meaning), *(f"  {entry(name, way)}" for name, way in (stated | asked).items())]
 
@@ -76,7 +76,7 @@ def refusals(home: Home) -> Iterator[str]:
             folders = read_node_folders(app, workloads, None, ways, copies=True) if found.folders else ()
         except Blocked as error:
             reason = error.result.message if error.result else error.what
-            yield f"{app.name} is refused with the way `copy`: {reason}. See docs/disks.md."
+            yield f"{app.name} is refused with the way `copy`: {reason}. See docs/reference/disks.md."
         else:
             if folders and any(key.kind in ("Kustomization", "HelmRelease") for key in home.assignment.apps[app.name].deployed_by):
                 yield f"{app.name} is refused until Git mounts {folders[0].folder} through a claim: Flux would restore the hostPath on Talos."

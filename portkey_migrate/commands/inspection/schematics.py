@@ -43,7 +43,7 @@ def files(home: Home) -> Iterator[tuple[str, str]]:
 
 def doubts(home: Home) -> Iterator[str]:
     if _WITH_NVIDIA in _extensions(home):
-        yield f"Only machines with a GPU of NVIDIA get the installer of {_WITH_NVIDIA}. They also need a patch (docs/machines.md, Extensions)."
+        yield f"Only machines with a GPU of NVIDIA get the installer of {_WITH_NVIDIA}. They need a patch too: docs/reference/machines.md#extensions"
 
 
 def _extensions(home: Home) -> dict[str, dict[str, str]]:

@@ -133,7 +133,7 @@ def is_default_class(storage_class: Mapping[str, Any]) -> bool:
     return bool(value_at(storage_class, r"metadata.annotations.storageclass\.kubernetes\.io/is-default-class") == "true")
 
 
-# ---- entrances and relays (docs/traffic.md) ----
+# ---- entrances and relays (docs/reference/traffic.md) ----
 
 ENTRANCE = "pm-entrance"  # both sides: the namespace of the entrance, and its Deployment, Service and Secret
 AUTHORITY = "pm-authority"  # source, in that namespace: the Secret that signs the certificates of entrances and relays

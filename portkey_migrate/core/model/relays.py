@@ -1,4 +1,4 @@
-"""Relays and stand-ins, as inventories and checks hold them (docs/traffic.md)."""
+"""Relays and stand-ins, as inventories and checks hold them (docs/reference/traffic.md)."""
 
 from __future__ import annotations
 

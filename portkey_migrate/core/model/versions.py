@@ -1,4 +1,4 @@
-"""The versions that `migrate init` proposes, and those that have run in `make e2e`. `make docs` shows this table in docs/supported.md."""
+"""The versions that `migrate init` proposes, and those that have run in `make e2e`. `make docs` shows this table in docs/reference/supported.md."""
 
 from __future__ import annotations
 

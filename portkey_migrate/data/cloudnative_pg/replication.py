@@ -1,4 +1,4 @@
-"""Moves the data of a cluster of CloudNativePG to the other side, in either direction (docs/databases.md#cloudnativepg)."""
+"""Moves the data of a cluster of CloudNativePG to the other side, in either direction (docs/reference/databases.md#cloudnativepg)."""
 
 from __future__ import annotations
 

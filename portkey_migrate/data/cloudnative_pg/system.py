@@ -218,7 +218,7 @@ class PostgresClusters(HelperPods, System):
 def _promotion(cluster: Object, *, admits_clients: bool) -> Fields:
     """With its own settings and no data, the operator would create an empty database, and the app would start on it."""
     if postgres.lacks_data(cluster):
-        kept = "Its earlier volumes are Released: see docs/databases.md#cloudnativepg"
+        kept = "Its earlier volumes are Released: see docs/reference/databases.md#cloudnativepg"
         raise SendRefused(0, "NoData", f"the first copy of {cluster['metadata']['name']} was not completed. {kept}")
     return postgres.as_primary(cluster, admits_clients=admits_clients) if postgres.is_replica(cluster) else {}
 

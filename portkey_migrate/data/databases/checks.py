@@ -122,7 +122,7 @@ def source_has_its_rows(context: Context) -> CheckResult:
         return result
     what = result.message if result.verdict == "block" else f"the rows on the source were not counted: {result.message}"
     dumps = [f"{context.plan.database_dumps}/{change.ref.name}" for change in context.changes.values() if change.ref.kind == DUMP]
-    remedy = f"restore them from {listed(dumps)}, which lacks what was written after it (docs/recovery.md)" if dumps else "restore a backup"
+    remedy = f"restore them from {listed(dumps)}, which lacks what was written after it (docs/trouble/recovery.md)" if dumps else "restore a backup"
     return warn(f"{what}. If rows are missing, {remedy}", cluster="source", **{NEEDS_ACTION: f"Warning: {what}. If rows are missing, {remedy}."})
 
 

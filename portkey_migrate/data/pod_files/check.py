@@ -170,7 +170,7 @@ def _fix(context: Context, findings: Sequence[Finding]) -> list[str | Fix]:
     return [
         "save it first, while nobody uses the app. Each change of the workload deletes it too:",
         *(Fix(to_copy=command) for finding in findings for command in _save_commands(context, finding)),
-        "Then restore it into a persistent volume (docs/pod-files.md). Or, to go on without it, add to phases/migration.yaml:",
+        "Then restore it into a persistent volume (docs/reference/pod-files.md). Or, to go on without it, add to phases/migration.yaml:",
         *_entries(findings),
     ]
 

@@ -107,7 +107,10 @@ def _dangers(volume: Volume, context: Context) -> Iterator[CheckResult]:
         return
     holder = filled.ref.name if filled is not None else value_at(copy.object, "spec.volumeName")
     if copy.deleting or (value_at(copy.object, "spec.volumeName") != holder and context.exists(Ref("target", "PersistentVolume", "", holder))):
-        yield block(f"claim {name} was deleted on Talos, and its data is in volume {holder}", 'see "A claim was deleted on Talos" in docs/volumes.md')
+        yield block(
+            f"claim {name} was deleted on Talos, and its data is in volume {holder}",
+            'see "A claim was deleted on Talos" in docs/reference/volumes.md',
+        )
     if copy.object is None or (original := context.get(Ref("source", CLAIM, *place)).object) is None:
         return
     if context.uses("target", FLUX) and (command := KeepFromFlux(*place).command(context)):

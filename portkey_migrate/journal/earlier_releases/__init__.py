@@ -1,1 +1,1 @@
-"""What only the journals of earlier releases need: their conversion to today's format (docs/upgrading.md)."""
+"""What only the journals of earlier releases need: their conversion to today's format (docs/reference/upgrading.md)."""

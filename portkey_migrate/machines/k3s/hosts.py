@@ -181,7 +181,8 @@ _BOARD = (
 )
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 _BY_HAND = (
-    "install Talos by hand, with the board's image from factory.talos.dev on a new card or disk (docs/machines.md, Boards). Then, in a new folder:",
+    "install Talos by hand, with the board's image from factory.talos.dev on a new card or disk (docs/reference/machines.md, Boards).",
+    "Then, in a new folder:",
     Fix(to_copy="migrate init --target-context NAME"),
 )
 

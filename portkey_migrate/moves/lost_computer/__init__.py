@@ -1,1 +1,1 @@
-"""What lets another computer continue a migration from a copy of the journal (docs/recovery.md)."""
+"""What lets another computer continue a migration from a copy of the journal (docs/trouble/recovery.md)."""

@@ -108,7 +108,8 @@ class RollbackNeeds:
         if missing := self._deleted_claims(rows):
             raise Refused(
                 f"{self.subject.id} cannot be copied back: claim {', '.join(missing)} was deleted on Talos",
-                why='K3s still has its files from before the move. To keep the newer ones, see "A claim was deleted on Talos" in docs/volumes.md',
+                why="K3s still has its files from before the move. "
+                'To keep the newer ones, see "A claim was deleted on Talos" in docs/reference/volumes.md',
                 hint=f"{self._command} {WITHOUT_COPY}",
             )
 
@@ -177,7 +178,7 @@ class RollbackNeeds:
         if emptied := sorted({step.cluster for step in steps if lacks_data(self.context.get(step.on("source")).object)}):
             raise Refused(
                 f"cluster {', '.join(emptied)} on K3s was emptied for the copy back, and has no data to start on",
-                why="Let its first copy end, or give it its released volume again: see docs/databases.md#cloudnativepg",
+                why="Let its first copy end, or give it its released volume again: see docs/reference/databases.md#cloudnativepg",
                 hint=self._command,
             )
 

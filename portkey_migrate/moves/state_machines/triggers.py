@@ -1,4 +1,4 @@
-"""The triggers other than `advance`. docs/state-machines.md says what fires each."""
+"""The triggers other than `advance`. docs/reference/state-machines.md says what fires each."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What only the moves of earlier releases need to finish or roll back (docs/upgrading.md#moves-without-relays).
+"""What only the moves of earlier releases need to finish or roll back (docs/reference/upgrading.md#moves-without-relays).
 
 They rewrite the routes of an app on K3s to forward to the ingress of Talos, and lead calls by EndpointSlices. New moves use relays.
 """

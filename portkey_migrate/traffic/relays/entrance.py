@@ -1,4 +1,4 @@
-"""The entrance of each cluster, through which the relays of the other one reach apps. The first move creates it (docs/traffic.md)."""
+"""The entrance of each cluster, through which the relays of the other one reach apps. The first move creates it (docs/reference/traffic.md)."""
 
 from __future__ import annotations
 

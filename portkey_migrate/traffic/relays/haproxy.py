@@ -59,7 +59,7 @@ defaults
 
 
 def _log_failures(where: str) -> str:
-    """Lines for a frontend. docs/troubleshooting.md explains the two letters of the state."""
+    """Lines for a frontend. docs/trouble/troubleshooting.md explains the two letters of the state."""
     return f"""\
   log stdout format raw daemon notice
   option dontlog-normal

@@ -1,4 +1,4 @@
-"""Shortens the pause before an app stops on K3s, by seeing that each Pod of Traefik leads to the relay (docs/traffic.md).
+"""Shortens the pause before an app stops on K3s, by seeing that each Pod of Traefik leads to the relay (docs/reference/traffic.md).
 
 Traefik applies a change at once, and a further one only two seconds later (facts/traefik#how-soon-a-change-is-served). So the Service goes from the
 app alone to the relay alone in one change. A Pod of Traefik that then connects to the relay cannot have the app among its servers any more.

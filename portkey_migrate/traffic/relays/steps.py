@@ -1,4 +1,4 @@
-"""The relays of an app and their Services `pm-to-NAME`: creates them, and switches them (docs/traffic.md).
+"""The relays of an app and their Services `pm-to-NAME`: creates them, and switches them (docs/reference/traffic.md).
 
 An active relay has the labels that the `pm-to` of its own side selects. So a side is closed before its relay gets active, and opened only after the
 relay is on standby. Otherwise a connection could circle between the clusters.

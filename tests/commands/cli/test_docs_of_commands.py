@@ -16,22 +16,22 @@ DOCS = Path(__file__).resolve().parents[3] / "docs"
 
 def test_page_of_commands_is_up_to_date() -> None:
     """`make docs` updates it."""
-    assert page() == (DOCS / "commands.md").read_text(encoding="utf-8")
+    assert page() == (DOCS / "reference/commands.md").read_text(encoding="utf-8")
 
 
 def test_page_of_supported_kinds_methods_and_products_is_current() -> None:
     """To update the page, run `make docs`."""
-    assert supported_page.page() == (DOCS / "supported.md").read_text(encoding="utf-8")
+    assert supported_page.page() == (DOCS / "reference/supported.md").read_text(encoding="utf-8")
 
 
 def test_page_of_state_machines_is_current() -> None:
     """To update the page, run `make docs`."""
-    assert state_machines_page.page() == (DOCS / "state-machines.md").read_text(encoding="utf-8")
+    assert state_machines_page.page() == (DOCS / "reference/state-machines.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("verb", verbs.VERBS)
 def test_each_verb_is_documented(verb: str) -> None:
-    manual = (file.read_text(encoding="utf-8") for file in DOCS.glob("*.md"))
+    manual = (file.read_text(encoding="utf-8") for file in DOCS.rglob("*.md"))
     assert any(f"migrate {verb}" in text for text in manual if "Do not edit this page" not in text)
     assert f"## migrate {verb}" in page()
 

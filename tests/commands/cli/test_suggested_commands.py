@@ -106,7 +106,7 @@ def _commands_in_code() -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
 def _commands_in_docs() -> Iterator[tuple[str, str]]:
     """Commands in code spans and in code blocks, with or without a prompt."""
     pages = [
-        *sorted((REPOSITORY / "docs").glob("*.md")),
+        *sorted(page for page in (REPOSITORY / "docs").rglob("*.md") if page.parent.name not in ("decisions", "facts")),
         *[page for page in (REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md") if page.exists()],
     ]
     for page in pages:

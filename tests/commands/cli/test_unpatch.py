@@ -54,7 +54,7 @@ def test_files_that_a_copy_back_has_changed_are_rebuilt(migrate, tmp_path):
     back.receiver.prelude = WITHOUT_AMPLE_ROOM
     with back:
         back.send("last", keep="back")
-    commands = "\n".join(re.findall(r"(?m)^    (.* /tmp/kept.*)", (REPO / "docs" / "rollback.md").read_text()))
+    commands = "\n".join(re.findall(r"(?m)^    (.* /tmp/kept.*)", (REPO / "docs/trouble/rollback.md").read_text()))
     subprocess.run(["sh", "-ec", commands.replace("MOVE", "back").replace("/tmp/kept", "../unpacked")], cwd=k3s, check=True)  # noqa: S108 (it is replaced)
     kept = tmp_path / "unpacked" / ".portkey-migrate-kept" / "back-blocks"
 

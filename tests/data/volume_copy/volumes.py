@@ -110,7 +110,7 @@ def describe(volume: Path) -> dict[str, object]:
 
 
 def unpacked(volume: Path) -> Path:
-    """The folder with what copies have kept, after the commands of docs/rollback.md."""
+    """The folder with what copies have kept, after the commands of docs/trouble/rollback.md."""
     assert not [path for path in volume.glob(".portkey-migrate-*") if path.is_dir()]
     folder = Path(tempfile.mkdtemp(dir=volume.parent))
     for file in volume.glob(".portkey-migrate-kept-*"):

@@ -57,4 +57,4 @@ def test_one_acts_and_the_other_gets_exit_5(clusters, tmp_path, have_one_journal
         assert trace.read_text() == "acted\n"
         refusals[loser.error["code"]] += 1
         assert [cluster._request("DELETE", LEASE)[0] for cluster in clusters] == [200, 200]
-    print(dict(refusals))  # noqa: T201 (for docs/reliability.md)
+    print(dict(refusals))  # noqa: T201 (for docs/develop/reliability.md)

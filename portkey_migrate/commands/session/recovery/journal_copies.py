@@ -149,7 +149,7 @@ class JournalCopies:
                 state_files.replace(folder / "key.age", stored.identity)
                 state_files.replace(folder / "copy.age", stored.content)
             text = f"{CLUSTERS[side]} had a copy of the journal with steps that this one can lack. It is kept in {folder}"
-            self.say({"event": "note", "text": f"Warning: {text}. See docs/recovery.md#a-copy-that-was-missed"})
+            self.say({"event": "note", "text": f"Warning: {text}. See docs/trouble/recovery.md#a-copy-that-was-missed"})
         return secrets
 
     def close(self, renew_forecasts: Callable[[], None]) -> None:

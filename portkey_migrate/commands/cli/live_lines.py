@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import sys
+import threading
 from collections.abc import Sequence
 
 from rich.live_render import LiveRender
@@ -11,8 +12,10 @@ from rich.text import Text
 
 from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
 from portkey_migrate.commands.report.drawing.terminal import plain_console, terminal_of
+from portkey_migrate.core.text import duration
 
 _CUT = "..."
+_TICK = 1.0  # seconds
 _MOST = 12  # lines; those that have scrolled off the screen could not be cleared
 
 
@@ -23,14 +26,37 @@ class LiveLines:
         self._console = plain_console(file=io.StringIO(), force_terminal=True, color_system=None)
         self._live = LiveRender("")
         self._lines: Sequence[str] = ()
+        self._counter: threading.Thread | None = None  # noqa: TID251 (see `count_seconds`)
+        self._has_output = threading.Event()
+
+    def count_seconds(self, title: str) -> None:
+        """Shows for how long a command has been working, from its first second until it prints anything."""
+
+        def redraw() -> None:
+            seconds = 0
+            while not self._has_output.wait(_TICK):
+                seconds += 1
+                self._draw([f"◐ {title}  {duration(seconds)}"])
+
+        self._has_output.clear()
+        self._counter = threading.Thread(target=redraw, daemon=True)  # noqa: TID251 (it counts the time of the operator, also in the lab)
+        self._counter.start()
+
+    def _stop_counting(self) -> None:
+        if (counter := self._counter) is not None:
+            self._has_output.set()
+            counter.join()
+            self._counter = None
 
     def show(self, lines: Sequence[str]) -> None:
         """`lines` are already escaped."""
-        if lines == self._lines:
-            return
+        self._stop_counting()
         if not lines:
             self.clear()
-            return
+        elif lines != self._lines:
+            self._draw(lines)
+
+    def _draw(self, lines: Sequence[str]) -> None:
         terminal = terminal_of(sys.stderr)
         width = max(terminal.width - 1, len(_CUT) + 1)  # a line that fills the width wraps on some terminals, and could not be cleared
         texts = [Text(terminal._replace(colour=False).print(line)) for line in lines[:_MOST]]
@@ -45,6 +71,7 @@ class LiveLines:
         self._replace(live, lines, drawn.get())
 
     def clear(self) -> None:
+        self._stop_counting()
         if self._lines:
             self._replace(LiveRender(""), (), "")
 

@@ -94,11 +94,22 @@ class SharedOptions(NamedTuple):
 class Verb(click.Command):
     """A command whose function gets the shared options as one argument, `shared`."""
 
+    def __init__(self, *arguments: Any, busy: str = "", **options: Any) -> None:
+        """`busy`: what a terminal shows until the first output, for a command that can take seconds."""
+        super().__init__(*arguments, **options)
+        self.busy = busy
+
     def invoke(self, ctx: click.Context) -> Any:
         given = {name: ctx.params.pop(name) for name in SharedOptions._fields if name in ctx.params}
         given["home"] = given["home"] or ctx.find_root().params["home"]  # it can stand before the verb: `migrate -C DIR status`
         ctx.params["shared"] = SharedOptions(**given)
-        return super().invoke(ctx)
+        if not (self.busy and printing.updates_lines()) or given.get("events"):
+            return super().invoke(ctx)
+        printing.LIVE.count_seconds(self.busy)
+        try:
+            return super().invoke(ctx)
+        finally:
+            printing.LIVE.clear()
 
 
 def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:

@@ -9,7 +9,7 @@ from portkey_migrate.commands.report.doctor import Doctor
 from portkey_migrate.core.errors import Refused
 
 
-@click.command("doctor", cls=run_command.Verb)
+@click.command("doctor", cls=run_command.Verb, busy="Trying each connection")
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders

@@ -7,7 +7,7 @@ import click
 from portkey_migrate.commands.cli import options, printing, run_command
 
 
-@click.command("git", cls=run_command.Verb)
+@click.command("git", cls=run_command.Verb, busy="Reading the clusters")
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders

@@ -14,7 +14,7 @@ from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 STRATEGIES = ROLLING, ALL_AT_ONCE
 
 
-@click.command("init", cls=run_command.Verb)
+@click.command("init", cls=run_command.Verb, busy="Reading the cluster")
 @click.option("--name", metavar="NAME", default="", help="The name of the plan. Default: the name of the folder.")
 @click.option(
     "--example",

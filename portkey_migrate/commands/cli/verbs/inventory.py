@@ -8,7 +8,7 @@ from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.inventory import InventoryPage
 
 
-@click.command("inventory", cls=run_command.Verb)
+@click.command("inventory", cls=run_command.Verb, busy="Reading the cluster")
 @options.clusters
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders

@@ -17,7 +17,7 @@ from portkey_migrate.journal.read import load
 ONLY_WARNINGS = 4
 
 
-@click.command("lint", cls=run_command.Verb)
+@click.command("lint", cls=run_command.Verb, busy="Checking the plan")
 @click.option("--strict", is_flag=True, help="Exit 4 if there are warnings.")
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders

@@ -11,7 +11,7 @@ from portkey_migrate.commands.report.plan import PlanOverview, PlanPreview
 SOMETHING_TO_DO = 2
 
 
-@click.command("plan", cls=run_command.Verb)
+@click.command("plan", cls=run_command.Verb, busy="Reading the clusters")
 @subjects.argument()
 @click.option("--detailed-exitcode", is_flag=True, help="Exit 2 if there are changes, 0 if there are none.")
 @options.clusters

@@ -11,7 +11,7 @@ from portkey_migrate.commands.report.preflight import Preflight
 REFUSED, ONLY_WARNINGS = 3, 4
 
 
-@click.command("preflight", cls=run_command.Verb)
+@click.command("preflight", cls=run_command.Verb, busy="Running the checks")
 @subjects.argument()
 @click.option("--strict", is_flag=True, help="Exit 4 if there are only warnings.")
 @options.clusters

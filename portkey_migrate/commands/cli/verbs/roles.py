@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from portkey_migrate.moves.readiness.permissions import Permission
 
 
-@click.command("roles", cls=run_command.Verb)
+@click.command("roles", cls=run_command.Verb, busy="Listing the permissions")
 @click.argument("side", type=click.Choice(["source", "target"]), required=False)
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")

@@ -8,7 +8,7 @@ from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.core.errors import Refused
 
 
-@click.command("talos", cls=run_command.Verb)
+@click.command("talos", cls=run_command.Verb, busy="Writing the files")
 @options.output("table", "json", "yaml", "name")
 @options.folders
 def command(shared: run_command.SharedOptions) -> None:

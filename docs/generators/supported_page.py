@@ -17,7 +17,7 @@ _HEAD = """# What `migrate` supports
 Generated from the code by `make docs`. Do not edit this page.
 """
 _STATES = "`migrate advance` stops at each gate."
-_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](../guides/platform.md#versions).
+_VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
 A component has the number of its chart. The last column has the newest whose program [has run in `make e2e`](limits.md#what-has-run-for-real).
 `migrate lint` names newer versions of a plan in one line, which is no warning. `migrate doctor` prints the download of this Helm."""
 
@@ -31,7 +31,7 @@ _MEANINGS = {
         "started": "The app runs on Talos, but users do not reach it there yet",
         "routed": "Users are on Talos",
         "protected": "Users are on Talos, where backups work if the app has any. K3s can take the app back",
-        "committed": "The move is complete. A rollback is possible while K3s has a machine",
+        "committed": "The move is complete. A rollback is possible while K3s has a machine, and the old data of the app",
         "reclaimed": "`migrate finish` has ended the migration, so the app cannot be rolled back",
         "forgotten": "The app was deleted, and `migrate forget app NAME` has dropped it",
     },
@@ -39,7 +39,7 @@ _MEANINGS = {
         "k3s": "The machine is a node of K3s",
         "drained": "Its Pods run on other nodes of K3s",
         "removed": "It is no longer a node of K3s, nor a member of its etcd",
-        "detached": "Its K3s disk is detached and kept",
+        "detached": "The K3s disk of a VM is detached and kept. For any other machine, the operator has confirmed which disk is erased",
         "absent": "The VM does not exist yet",
         "provisioned": "The VM exists, without Talos",
         "installed": "It runs Talos from its own disk",

@@ -126,8 +126,9 @@ def _empty(node: Node, machine: NodeInventory) -> list[Item]:
         fate = "is erased after one more question. Then no app can be rolled back" if _destroys_k3s(node, machine) else kept
         question = f"{name} is the last K3s server, so K3s ends now. Its disk with K3s' database {fate}."
         return [Check("k3s-serves-nothing"), Check("everything-is-assigned"), Confirm(question, typed=True)]
+    no_return = f" Its disk with K3s is erased after one more question. {_KEEP_K3S}" if _destroys_k3s(node, machine) else ""
     return [
-        Confirm(f"{name} leaves K3s and becomes a Talos machine. Its Pods move to other nodes of K3s. Continue?"),
+        Confirm(f"{name} leaves K3s and becomes a Talos machine. Its Pods move to other nodes of K3s.{no_return} Continue?"),
         Check("no-data-ends-with-a-pod"),  # again, because the operator may answer much later
         Cordon("source", name),
         RestartPod("source", name),

@@ -173,7 +173,7 @@ def apps(home: Home) -> str:
     lines = ["# How each app moves. `migrate` reads from the cluster which workloads, volumes and Secrets an app has."]
     lines += ["# `http` is the path that the app's readiness probe asks; without it `/`. `tell` is for the users of the app.", "defaults:"]
     lines += [
-        "  outage: 5m # if users are not on Talos by then, `migrate` rolls back",
+        "  outage: 5m # the longest downtime, with the time for a rollback",
         f"  soak: {SOAK / 3600:.0f}h",
         "",
         "apps:" if home.apps else "apps: {}",

@@ -44,7 +44,7 @@ class Pins(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         if not self.pins and not self.untrusted:
             return [
-                Line("No clusters are pinned yet. The first command that connects to them pins them."),
+                Line("No clusters are pinned yet. The first `migrate advance` pins them."),
                 Command("migrate pin --replace", "pins them now"),
             ]
         out: list[Block] = [Line(sentence, strong=True) for sentence in (words.untrusted(self.untrusted), words.world(self.world)) if sentence]

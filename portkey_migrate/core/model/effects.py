@@ -47,3 +47,8 @@ def undone(effect: str) -> str:
     if what == "routes":
         return f"routes:{OTHER_SIDE.get(where, '')}" if where in OTHER_SIDE else ""
     return f"{_REVERSED[what]}:{where}" if what in _REVERSED else ""
+
+
+def end_of_rollbacks(data: str) -> str:
+    """When an app with this guarantee about its data can no longer go back with its writes. A copy goes back to a disk that K3s has to have."""
+    return "K3s ends, the image changes, or a machine with its old data leaves K3s" if data == "copied" else "K3s ends or the image changes"

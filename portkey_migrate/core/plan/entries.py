@@ -443,7 +443,7 @@ class AppEntry(Entry):
     members: Annotated[list[Name], Field(min_length=1)] | None = Field(
         None, description="Its workloads in start order, without the name of the app as prefix. Default: all workloads in its namespace."
     )
-    outage: Duration | None = Field(None, description="Limit for the downtime. If users are not on the target by then, `migrate` rolls back.")
+    outage: Duration | None = Field(None, description="Limit for the downtime. A move that would pass it is rolled back early enough.")
     soak: Duration | None = None
     http: Paths = Field(
         "/",

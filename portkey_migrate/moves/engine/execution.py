@@ -71,7 +71,8 @@ class MoveHooks(Hooks):
 
     def question(self, text: str) -> str:
         journal = self.subjects.journal
-        question = fill_in(text, journal.transitions(self.subject.id), self.method, [row.result for row in journal.rows(self.transition.id)])
+        results = [row.result for row in journal.rows(self.transition.id)]
+        question = fill_in(text, journal.transitions(self.subject.id), self.method, results, self.subjects.plan.connection_wait)
         facts, asking = parts_of_question(question)
         return " ".join([facts, *self._statements_of_checks(), *self._result_of_trial()]) + asking
 

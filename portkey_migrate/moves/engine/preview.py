@@ -65,7 +65,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
                 lines.append(Line(n, state, item.name, step.sign, step.object, step.change, undo, down, item.switchover))
                 down = down and not item.switchover
             elif isinstance(item, Confirm):
-                question = fill_in(item.question, subjects.journal.transitions(id_), method)
+                question = fill_in(item.question, subjects.journal.transitions(id_), method, wait=subjects.plan.connection_wait)
                 lines.append(Line(n, state, "confirm", "", "you", question, "", down))
                 down = bool(method.outage_states)
             elif isinstance(item, Question):

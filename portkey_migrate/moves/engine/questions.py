@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.hints import Hint
 from portkey_migrate.core.items import Confirm, Item, Question
+from portkey_migrate.core.model.effects import end_of_rollbacks
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.recipes import Method
@@ -64,18 +65,18 @@ def _digest(command: OwnCommand) -> str:
 _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
 _ROLLBACK_KEEPS = {
-    "kept": "keeps all writes until K3s ends or the image changes",
+    "kept": "keeps all writes until {end}",
     "none": "is possible until K3s ends",
     "lost": "loses what was written on Talos",
     "unknown": "may lose what was written on Talos",
 }
 
 
-def fill_in(question: str, transitions: Sequence[Transition], method: Method, results: Sequence[CheckResult | None] = ()) -> str:
-    """The question as the operator reads it. `results`: of the rows before it.
+def fill_in(question: str, transitions: Sequence[Transition], method: Method, results: Sequence[CheckResult | None] = (), wait: float = 0.0) -> str:
+    """The question as the operator reads it. `results`: of the rows before it. `wait`: the seconds for which connections wait.
 
-    A question may contain `{down}` (the move), `{automatic_rollback}`, `{requested_rollback}` and `{rollback_keeps}`. They are filled when the
-    operator is asked, so that the recorded question is the same in every run.
+    A question may contain `{down}` (the move), `{waiting}`, `{automatic_rollback}`, `{requested_rollback}` and `{rollback_keeps}`.
+    They are filled when the operator is asked, so that the recorded question is the same in every run.
     """
     if "{" not in question:
         return question
@@ -84,11 +85,13 @@ def fill_in(question: str, transitions: Sequence[Transition], method: Method, re
     if measured and measured[-1]["value"] >= (of_move or 0.0):
         of_move, basis = measured[-1]["value"], measured[-1][EXPECTED_DOWNTIME]
     of_rollback = method.rollback_seconds if of_move is None or method.outage_task else of_move  # a rollback has the steps of the move
+    may_fail = ", so some users may see errors" if (of_move or method.rollback_seconds) >= wait else ""
     return question.format(
+        waiting=f". New connections wait for up to {duration(wait)}{may_fail}" if wait else "",
         down=about(of_move, method.rollback_seconds) + (f" ({basis})" if measured else ""),
         automatic_rollback=about(outages.last_automatic_rollback(transitions), of_rollback),
         requested_rollback=about(outages.last_rollback(transitions), of_rollback),
-        rollback_keeps=_ROLLBACK_KEEPS[method.guarantee.writes],
+        rollback_keeps=_ROLLBACK_KEEPS[method.guarantee.writes].format(end=end_of_rollbacks(method.guarantee.data)),
     )
 
 
@@ -127,5 +130,5 @@ def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahe
                 continue
         question = item.question
         if isinstance(item, Confirm):
-            question = fill_in(question, subjects.journal.transitions(subject.id), subjects.method(subject))
+            question = fill_in(question, subjects.journal.transitions(subject.id), subjects.method(subject), wait=subjects.plan.connection_wait)
         raise Usage(f"{subject.id}: the move to {goal} needs {need}, and there is no terminal to ask on", why=question, hint=hint)

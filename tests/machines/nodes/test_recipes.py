@@ -69,6 +69,11 @@ def test_k3s_is_only_overwritten_after_a_typed_confirmation() -> None:
     assert not any(isinstance(item, Step) and item.on_rollback is OnRollback.IMPOSSIBLE for item in items_without_proxmox("/dev/sdb"))
 
 
+def test_first_question_says_if_the_machine_cannot_come_back():
+    first_items = [items_without_proxmox(disk)[0] for disk in ("", "/dev/sdb")]
+    assert ["not return to K3s" in item.question for item in first_items] == [True, False]
+
+
 def test_server_joins_through_another_one_before_it_starts() -> None:
     """Its old database belongs to a member that etcd has removed. An agent has none."""
     back = [item.name for item in methods.METHODS["convert"].back(NODE, machine(3))["k3s"]]

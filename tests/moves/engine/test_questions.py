@@ -91,11 +91,20 @@ def test_measured_durations_replace_estimates() -> None:
     ("method", "text"),
     [
         (METHODS["handover"], "keeps all writes until K3s ends or the image changes"),
+        (METHODS["copy"], "keeps all writes until K3s ends, the image changes, or a machine with its old data leaves K3s"),
         (METHODS["singleton"], "is possible until K3s ends"),
     ],
 )
 def test_question_promises_only_what_the_method_guarantees(method: Method, text: str) -> None:
     assert fill_in("`migrate rollback` {rollback_keeps}.", [], method) == f"`migrate rollback` {text}."
+
+
+@pytest.mark.parametrize(
+    ("wait", "text"),
+    [(0, ""), (30, ". New connections wait for up to 30s, so some users may see errors"), (120, ". New connections wait for up to 2m")],
+)
+def test_question_warns_if_the_downtime_outlasts_the_wait(wait, text):
+    assert fill_in("{waiting}", [], METHODS["handover"], wait=wait) == text
 
 
 def test_question_without_braces_is_unchanged() -> None:
@@ -113,7 +122,7 @@ def _subjects_with_operator(**answers: bool) -> Any:
     operator = SimpleNamespace(can_answer=lambda **_: "yes" in answers, confirm=lambda _: answers["yes"])
     subjects: Any = SimpleNamespace(
         ports=SimpleNamespace(operator=operator),
-        plan=SimpleNamespace(name="home"),
+        plan=SimpleNamespace(connection_wait=30.0, name="home"),
         journal=SimpleNamespace(transitions=lambda _: []),
         method=lambda subject: METHODS[subject.method],
         switchover_attempted=lambda _: False,

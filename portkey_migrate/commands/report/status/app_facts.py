@@ -12,7 +12,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_node
 from portkey_migrate.core import text as core_text
-from portkey_migrate.core.model.effects import POSTPONED
+from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.journal import outages
@@ -158,7 +158,7 @@ def _rollback_from_talos(facts: _RecordedFacts, subject: Any, end: RollbackEnd |
     takes = _expected_downtime(outages.last_rollback(facts.past.moves), facts)
     if end is not None:
         return f"{_command(subject)}, {same}{takes}. {end.sentence(facts.now, facts.tz)}"
-    return f"{_command(subject)}, {same}{takes}; possible until K3s ends or the image changes"
+    return f"{_command(subject)}, {same}{takes}; possible until {end_of_rollbacks(data)}"
 
 
 def _command(subject: Any) -> str:

@@ -10,7 +10,7 @@ E2E_SUITES := clusters conformance services
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-lab e2e lint servers bench picture docs lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
+.PHONY: help demo test test-lab e2e lint servers bench picture docs site lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
 
 BIN := .venv/bin
 READY := .venv/.ready
@@ -83,11 +83,17 @@ docs: $(READY) ## Update the generated pages in docs/
 	@$(BIN)/python -m docs.generators.state_machines_page > .venv/page.md && cp .venv/page.md docs/reference/state-machines.md
 	@$(BIN)/python -m portkey_migrate.core.plan.jsonschema > .venv/page.md && cp .venv/page.md docs/plan.schema.json
 
+site: .venv/.site-ready ## Build the manual as a site with search, in build/manual/site
+	@$(BIN)/python -m docs.generators.site
+	@$(BIN)/zensical build --strict --config-file build/manual/mkdocs.yml
+
 lock: $(READY) ## Update requirements.lock from pyproject.toml
 	@$(BIN)/uv pip compile pyproject.toml --group dev --universal --python-version 3.11 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file requirements.lock
 	@$(BIN)/uv pip compile --group pyproject.toml:browser --universal --python-version 3.11 --generate-hashes --upgrade \
 		--no-emit-index-url --no-header --no-annotate --quiet --output-file tests/servers/browser/requirements.lock
+	@$(BIN)/uv pip compile --group pyproject.toml:site --constraint requirements.lock --universal --python-version 3.11 --generate-hashes --upgrade \
+		--no-emit-index-url --no-header --no-annotate --quiet --output-file docs/site.lock
 
 clean: ## Delete .venv, caches and build files, but never state/
 	rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis dist build
@@ -155,4 +161,8 @@ $(READY): pyproject.toml requirements.lock
 
 .venv/.browser-ready: $(READY) tests/servers/browser/requirements.lock
 	@$(PIP_INSTALL) --require-hashes --requirement tests/servers/browser/requirements.lock
+	@touch $@
+
+.venv/.site-ready: $(READY) docs/site.lock
+	@$(PIP_INSTALL) --require-hashes --requirement docs/site.lock
 	@touch $@

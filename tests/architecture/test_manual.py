@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from docs.generators import site
 from portkey_migrate.core import errors
 
 REPOSITORY = Path(__file__).parents[2]
@@ -54,9 +55,10 @@ def test_each_module_and_folder_that_is_named_in_backticks_exists():
     assert not missing, "\n".join(missing)
 
 
-def test_readme_leads_to_each_page_of_the_manual():
-    readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
-    assert [page.name for page in REPOSITORY.glob("docs/*.md") if f"(docs/{page.name})" not in readme] == []
+def test_menu_has_each_page_of_the_manual_once():
+    listed = [page for group in site.menu() for entries in group.values() for entry in entries for page in entry.values()]
+    pages = (page for page in site.DOCS.glob("*/*.md") if page.parent.name not in ("decisions", "facts") or page.name == "README.md")
+    assert sorted(listed) == sorted(str(page.relative_to(site.DOCS)) for page in pages)
 
 
 def test_page_of_errors_has_each_code_with_its_exit_status():

@@ -29,7 +29,7 @@ from portkey_migrate.commands.session.recovery.unrestored import mark_restored, 
 from portkey_migrate.commands.session.trial import Trial, with_proposal
 from portkey_migrate.commands.session.viewer import PlannedJournal, Viewer
 from portkey_migrate.core import events
-from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
 from portkey_migrate.core.events import Event, EventHandler
 from portkey_migrate.core.hints import Hint
@@ -384,7 +384,8 @@ def view(
     with suppress(JournalUnusable):  # without a journal or its key, Secrets can still be compared between the clusters
         hmac_key = hmac_keys.load(state, journal.key_digest)
     connections = connections.with_journal(journal, options, hmac_key=hmac_key, finishes=finishes)
-    unchecked = Subjects(plan, journal, connections.connect, connections.ports, sharing(all_namespaces=False), stranded_apps=stranded_apps)
+    reads = SharedReads(all_namespaces=False)
+    unchecked = Subjects(plan, journal, connections.connect, connections.ports, reads, stranded_apps=stranded_apps)
     watch = other_migrations.watcher(journal, unchecked.ports.clock, other_migration, lambda side, kind: unchecked.phase_context("").list(side, kind))
     clusters = Clusters(plan, journal, connections.ports, connections.connect, lambda _: None, pins_clusters=False, on_use=(watch,))
-    yield Viewer(plan, replace(unchecked, connect=clusters), connections)
+    yield Viewer(plan, replace(unchecked, connect=clusters), connections, reads)

@@ -17,7 +17,7 @@ from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import Blocked, MigrateError, NoTarget, Refused, Unreachable, Usage
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check
@@ -71,7 +71,7 @@ class Viewer:
     plan: Plan
     subjects: Subjects
     connections: Connections
-    _reads_all_namespaces: bool = False
+    reads: SharedReads  # of `subjects`
 
     def preflight(self, subject: str | None) -> list[CheckRecord]:
         """Runs every entry check of the subject's next move once. Without a subject: of every app.
@@ -81,7 +81,7 @@ class Viewer:
         For an app that runs on the target, it also measures how much was written there.
         """
         if subject is None:
-            self._look_at_all_apps()
+            self.reads.widen()
             context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
             ahead = [task for task in self.plan.tasks.values() if not self.subjects.reached(f"task/{task.name}", "done")]
             of_apps = [record for app in apps for record in (*self._entry_checks(app, ahead), *self._written(app))]
@@ -91,12 +91,12 @@ class Viewer:
 
     def assignment(self) -> Assignment:
         """Where each object of K3s belongs."""
-        self._look_at_all_apps()
+        self.reads.widen()
         return read_assignment(self.subjects.phase_context("K3s"))
 
     def talos_folder(self) -> tuple[TalosFolder | None, Rebuild | None]:
         """What Git has to have for Talos. The objects for GitOps are made from those of K3s, and the rebuild from those of Talos."""
-        self._look_at_all_apps()
+        self.reads.widen()
         context = self.subjects.phase_context("K3s")
         engine = engine_of(context)
         if not context.has_target:
@@ -111,12 +111,8 @@ class Viewer:
 
     def blockers(self) -> dict[str, list[tuple[str, str]]]:
         """For each app of the plan: the id and the message of each check that fails by the objects of K3s alone."""
-        self._look_at_all_apps()
+        self.reads.widen()
         return {name: [(record.check, record.result.message) for record in records] for name, records in blockers(self.subjects.of_source()).items()}
-
-    def _look_at_all_apps(self) -> None:
-        if not self._reads_all_namespaces:
-            self.subjects.new_context, self._reads_all_namespaces = sharing(all_namespaces=True), True
 
     def _checks_of_k3s(self, context: Context) -> list[checks.CheckDefinition]:
         """`plan-can-finish` only follows the order here, because other checks show the rest. It only warns if the plan converts no machine.

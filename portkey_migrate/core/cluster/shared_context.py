@@ -125,6 +125,19 @@ def _by_namespace(objects: Sequence[Mapping[str, Any]]) -> Mapping[str, Sequence
     return grouped((manifest["metadata"].get("namespace", ""), manifest) for manifest in objects)
 
 
-def sharing(*, all_namespaces: bool) -> Callable[..., Context]:
+class SharedReads:
     """Creates contexts that share what they read."""
-    return partial(SharedContext, all_namespaces=all_namespaces, _lists={}, _remembered={}, _answers={}, _refused=set())
+
+    def __init__(self, *, all_namespaces: bool) -> None:
+        self._begin(all_namespaces=all_namespaces)
+
+    def __call__(self, *arguments: Any, **fields: Any) -> Context:
+        return self._new_context(*arguments, **fields)
+
+    def widen(self) -> None:
+        """From now on, each kind is listed once for all namespaces. For a command that turns to all apps."""
+        if not self._new_context.keywords["all_namespaces"]:
+            self._begin(all_namespaces=True)
+
+    def _begin(self, *, all_namespaces: bool) -> None:
+        self._new_context = partial(SharedContext, all_namespaces=all_namespaces, _lists={}, _remembered={}, _answers={}, _refused=set())

@@ -12,7 +12,7 @@ from portkey_migrate.apps.nodes.node_liveness import KEPT_OBSERVATIONS
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import NoMethod, UnknownName, Usage
 from portkey_migrate.core.migration import Migration, PlannedCall
 from portkey_migrate.core.model import App, Entry, Inventory, Node, Plan, Ref, Task, aliases
@@ -146,7 +146,7 @@ class Subjects:
             has_disks = any(app.keeps_disks for app in self.plan.apps.values())  # the machines are connected only on first use
             return {name: systems[name] for name in (*systems, *(["hosts"] if has_disks else [])) if name != "target"}, identity
 
-        shares = self.new_context if self.new_context is not Context else sharing(all_namespaces=True)
+        shares = self.new_context if self.new_context is not Context else SharedReads(all_namespaces=True)
         return replace(self, connect=cache(connect), new_context=shares)
 
     def _recorded(self, subject: Subject) -> Mapping[str, Any]:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.shared_context import sharing
+from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.systems.kube import kube_of
@@ -56,14 +56,14 @@ def seen(context: Context) -> Observation:
 
 def test_subjects_share_one_list_of_all_namespaces() -> None:
     cluster = Cluster()
-    observations = [seen(context) for context in contexts(cluster, sharing(all_namespaces=True))]
+    observations = [seen(context) for context in contexts(cluster, SharedReads(all_namespaces=True))]
     assert [(one.version, one.uid, one.deleting) for one in observations] == [("7", "u-a", False), ("7", "u-b", False)]
     assert cluster.requests == ["list"]
 
 
 def test_single_subject_reads_only_its_namespace() -> None:
     cluster = Cluster()
-    context = contexts(cluster, sharing(all_namespaces=False))[0]
+    context = contexts(cluster, SharedReads(all_namespaces=False))[0]
     assert seen(context).uid == "u-a"
     assert context.get(Ref("source", "Deployment", "a", "other")).object is None
     assert cluster.requests == ["list a"]
@@ -72,7 +72,7 @@ def test_single_subject_reads_only_its_namespace() -> None:
 def test_shared_objects_are_read_again_after_a_refresh() -> None:
     """A check that waits for a change refreshes its context."""
     cluster = Cluster()
-    first, second = contexts(cluster, sharing(all_namespaces=True))
+    first, second = contexts(cluster, SharedReads(all_namespaces=True))
     assert seen(first).fields(["spec"]) == {"spec": 1}
     cluster.replicas = 0
     assert seen(second).fields(["spec"]) == {"spec": 1}
@@ -86,13 +86,13 @@ def test_shared_objects_are_read_again_after_a_refresh() -> None:
 )
 def test_role_that_does_not_allow_lists_is_enough(refuses: list[str], requests: list[str]) -> None:
     cluster = Cluster(refuses=refuses)
-    assert [seen(context).uid for context in contexts(cluster, sharing(all_namespaces=True))] == ["u-a", "u-b"]
+    assert [seen(context).uid for context in contexts(cluster, SharedReads(all_namespaces=True))] == ["u-a", "u-b"]
     assert cluster.requests == requests
 
 
 def test_questions_about_permissions_share_the_rules() -> None:
     cluster = Cluster()
-    for context in contexts(cluster, sharing(all_namespaces=True)):
+    for context in contexts(cluster, SharedReads(all_namespaces=True)):
         assert kube_of(context, "source").can_i(verb="get", kind="Pod") == {"verb": "get", "kind": "Pod", "rules": ["all"]}
     assert cluster.requests == ["rules", "can-i"]
 
@@ -108,7 +108,7 @@ def test_context_of_a_transition_reads_each_object_again() -> None:
 
 def test_definition_of_a_kind_is_read_once_and_without_all_others() -> None:
     cluster = Cluster()
-    for context in contexts(cluster, sharing(all_namespaces=True)):
+    for context in contexts(cluster, SharedReads(all_namespaces=True)):
         assert context.get(Ref("source", "CustomResourceDefinition", "", "web")).object is not None
     assert cluster.requests == ["get "]
 
@@ -120,4 +120,4 @@ def test_workload_has_its_own_pods_and_its_orphans() -> None:
 
     pods, cluster = [pod("web-1-a", "web-1"), pod("web-1-b", ""), pod("api-1-a", "api-1"), pod("api-1-b", "")], Cluster()
     cluster.list = lambda *_: (pods, "9")
-    assert contexts(cluster, sharing(all_namespaces=True))[0].pods(Ref("source", "Deployment", "a", "web")) == pods[:2]
+    assert contexts(cluster, SharedReads(all_namespaces=True))[0].pods(Ref("source", "Deployment", "a", "web")) == pods[:2]

@@ -21,7 +21,7 @@ def test_measurement_is_recorded_unless_another_command_runs(tmp_path: Path) -> 
     """Results of checks are not recorded."""
     state, unused = tmp_path / "state", SimpleNamespace()
     ports: Any = SimpleNamespace(clock=ticking_clock(), ids=FixedIds())
-    viewer = Viewer(unused, unused, SimpleNamespace(name="real", ports=ports))  # type: ignore[arg-type] # only the ports are used
+    viewer = Viewer(unused, unused, SimpleNamespace(name="real", ports=ports), unused)  # type: ignore[arg-type] # only the ports are used
     records = [CheckRecord("app/a", name, ok("5 B"), datetime(2026, 11, 24, tzinfo=UTC)) for name in (written.NAME, "claim-is-bound")]
     with Journal.open(state, world="real", clock=ports.clock, ids=ports.ids):
         viewer.record_written(records, state)

@@ -1,0 +1,58 @@
+"""The commands of the start guides work in the lab, and the manual shows what they print today."""
+
+import difflib
+import re
+
+import pytest
+
+from docs.generators import screens
+from docs.generators.screens_shell import ScreenError, new_shell
+
+pytestmark = [pytest.mark.world("subprocess", "fork"), pytest.mark.timeout(3600)]  # a whole migration on a busy computer
+OWN_PATH = re.compile(rf"(?<!\w)(/tmp|{re.escape(str(screens.REPOSITORY))})/")
+
+
+def commands_of(page):
+    """Each line of a block for the shell, and each line of a screen that has a prompt."""
+    for language, block in re.findall(r"```(sh|console)\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL):
+        lines = block.strip().splitlines() if language == "sh" else re.findall(r"^ *\$ (.*)", block, re.MULTILINE)
+        yield from (line.partition(" #")[0].strip() for line in lines)
+
+
+def differences(page, recording):
+    old, new = page.read_text(encoding="utf-8"), screens.filled(page, recording.screens)
+    return "".join(difflib.unified_diff(old.splitlines(keepends=True), new.splitlines(keepends=True), str(page), "the run"))
+
+
+def test_guides_work_in_their_order_and_each_screen_is_current():
+    recording = screens.record()
+    outdated = "".join(differences(page, recording) for page in screens.pages())
+    assert not outdated, f"Run: python -m docs.generators.screens\n{outdated}"
+    for page, typed in recording.commands.items():
+        commands, remaining = list(commands_of(page)), iter(typed)
+        assert commands
+        assert [command for command in commands if command not in remaining] == [], f"screens_guides.py does not follow {page.name}"
+    assert [line for lines in recording.screens.values() for line in lines if OWN_PATH.search(line)] == []
+
+
+def test_failed_command_ends_the_run_with_its_output():
+    with new_shell() as shell, pytest.raises(ScreenError, match=r"(?s)ended with 2 instead of 0.*no plan was found"):
+        shell.type("migrate lint")
+
+
+def test_screen_in_a_list_item_keeps_its_indentation(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("1. Look:\n\n    <!-- screen: status -->\n    ```console\n    old\n    ```\n")
+    assert screens.filled(page, {"status": ["first", "", "last"]}) == page.read_text().replace("old", "first\n\n    last")
+
+
+@pytest.mark.parametrize(("block", "message"), [("```console\n```\n", "there is no screen status"), ("```\n```\n", "no block of the language")])
+def test_marker_that_cannot_be_filled_is_an_error(tmp_path, block, message):
+    page = tmp_path / "page.md"
+    page.write_text(f"<!-- screen: status -->\n{block}")
+    with pytest.raises(ScreenError, match=message):
+        screens.filled(page, {})
+
+
+def test_cut_is_marked_and_splits_no_folded_line():
+    assert screens.shortened(["a", "  a", "b", "  b", "c", "  c"], 1, 1) == ["a", "  a", "…", "c", "  c"]

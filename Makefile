@@ -10,7 +10,7 @@ E2E_SUITES := clusters conformance services
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-lab e2e lint servers bench picture docs site lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
+.PHONY: help demo test test-lab e2e lint servers bench screens docs site lock clean $(addprefix suite-,$(LAB_SUITES) $(E2E_SUITES))
 
 BIN := .venv/bin
 READY := .venv/.ready
@@ -72,9 +72,8 @@ bench: servers ## Benchmarks: start-up time, journal, large plans, downtime, rel
 	@$(BIN)/python -m benchmarks.relay
 	@$(BIN)/python -m benchmarks.many_apps
 
-picture: $(READY) ## Update the picture in the README from the output of the demo
-	@$(BIN)/python -m docs.generators.demo > .venv/demo.txt
-	@$(BIN)/python docs/generators/picture.py .venv/demo.txt docs/demo.svg
+screens: $(READY) ## Run the start guides in the lab, and update the screens of the manual
+	@$(BIN)/python -m docs.generators.screens
 
 docs: $(READY) ## Update the generated pages in docs/
 	@$(BIN)/python -m docs.generators.checks_page > .venv/page.md && cp .venv/page.md docs/reference/checks.md

@@ -89,7 +89,7 @@ def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
     return Confirm(
         f"{app.name} stops on K3s and starts on Talos ({members}). "
         f"Expected downtime: {{down}}, limit {as_in_a_plan(app.outage)}{waiting}. "
-        "A failure before users reach Talos is undone in {automatic_rollback}. "
+        "If it fails before users reach Talos, it is rolled back automatically. "
         f"To go back later: `migrate rollback app {app.name}`, {{requested_rollback}}. "
         f"A rollback {{rollback_keeps}}.{note} Continue?"
     )

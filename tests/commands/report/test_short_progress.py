@@ -1,7 +1,5 @@
 """The progress on a terminal, from the events that the rows of the real recipes cause."""
 
-import html
-import re
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -39,7 +37,6 @@ CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
 DNS = "users pass the relay on K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
 #: The command that was typed, and the two lines of its result.
 AROUND = 3
-LINE = 18  # pixels, as in docs/generators/picture.py
 MEASURED = ok("", value=31.0, **{EXPECTED_DOWNTIME: "a pass took 1.2s, and the app started in 25s"})
 COPYING = CopyVolume("vaultwarden", "data", "source", "first")
 
@@ -96,13 +93,6 @@ def test_command_takes_at_most_25_lines_without_ids(method, direction, states):
 
 def test_cutover_matches_its_golden_file():
     check_golden("short-cutover-80.txt", "\n".join(screen_of("copy", "forward", CUTOVER)) + "\n")
-
-
-def test_picture_of_the_demo_fits_two_screens():
-    """`make picture` draws it from the demo, which tests/long/moves runs."""
-    lines = re.findall(r'y="(\d+)" fill="#\w+" xml:space="preserve">(.*)</text>', (REPO / "docs" / "demo.svg").read_text(encoding="utf-8"))
-    assert (int(lines[-1][0]) - int(lines[0][0])) // LINE + 1 <= 48
-    assert max(len(html.unescape(text)) for _, text in lines) <= 80
 
 
 def test_every_step_has_its_place_among_the_activities():

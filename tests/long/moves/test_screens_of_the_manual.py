@@ -27,7 +27,7 @@ def differences(page, recording):
 def test_guides_work_in_their_order_and_each_screen_is_current():
     recording = screens.record()
     outdated = "".join(differences(page, recording) for page in screens.pages())
-    assert not outdated, f"Run: python -m docs.generators.screens\n{outdated}"
+    assert not outdated, f"Run: make screens\n{outdated}"
     for page, typed in recording.commands.items():
         commands, remaining = list(commands_of(page)), iter(typed)
         assert commands

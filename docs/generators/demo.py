@@ -1,4 +1,4 @@
-"""`make demo`: moves two apps to Talos, rolls them back and moves them again, in the lab. Its output fits two screens of 24 lines.
+"""`make demo`: moves two apps to Talos, rolls them back and moves them again, in the lab.
 
 It runs the real commands. The exit status is 0 only if the lab's verdict is clean.
 """

@@ -13,6 +13,7 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.moves import methods
+from portkey_migrate.moves.engine import preview
 from portkey_migrate.moves.engine.waiting import RETRY_INTERVAL
 from tests.support import toy_system
 from tests.support.toy_moves import Harness, advance, rollback, run_until_done
@@ -94,6 +95,11 @@ def test_only_a_step_that_asks_for_it_waits_after_a_conflict(node: Harness, monk
     began = node.clock.at
     assert run_until_done(node, advance("prepared")).state == "prepared"
     assert (node.toy.sends, node.clock.at - began >= RETRY_INTERVAL) == (PODS + 1, waits)
+
+
+def test_plan_shows_no_undo_for_a_step_that_has_none(node):
+    view = node.run(lambda engine: preview.preview(engine.subjects, "app/x"))
+    assert [line.undo for line in view.lines if line.name == "remove-member:metal1"] == ["stays"]
 
 
 def test_step_without_an_undo_prevents_a_rollback(node: Harness) -> None:

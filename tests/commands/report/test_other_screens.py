@@ -50,7 +50,7 @@ def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> Non
         entry=lambda _: APP,
         context=lambda _: clusters.context(),
         journal=SimpleNamespace(transitions=lambda _: []),
-        plan=SimpleNamespace(hash="0" * 64),
+        plan=SimpleNamespace(hash="0" * 64, connection_wait=30.0),
     )
     check_golden(f"plan-{width}.txt", formats.render(PlanPreview(preview(subjects, "app/speedtest")), "table", Terminal(width)))
 

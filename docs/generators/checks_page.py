@@ -18,7 +18,7 @@ A check is a condition that must be true. `migrate` runs it before a transition,
 A check that fails ends the transition. `migrate preflight app NAME` runs the checks of an app's next transition and changes nothing.
 
 Each check has a case in which it must fail: a test on real programs (`make e2e`), or a scenario in the lab
-(`migrate rehearse app/NAME --scenario SCENARIO`). The case begins *before*
+(`migrate rehearse app NAME --scenario SCENARIO`). The case begins *before*
 `prepared`, *between* `prepared` and the outage, or has an effect only while the app is *moving*.
 
 | check | condition | only for | if it fails | case | when | reads | sources |

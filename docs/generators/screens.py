@@ -18,13 +18,13 @@ from docs.generators.screens_shell import ScreenError, new_shell
 REPOSITORY = Path(__file__).parents[2]
 #: How many lines a long screen keeps at least, at its beginning and at its end.
 _KEPT_LINES = {
-    "try-failure": (1, 28),
+    "try-failure": (1, 26),
     "init": (4, 6),
     "lint": (7, 4),
     "plan": (19, 20),
-    "prepare-other-apps": (1, 2),
-    "move-other-apps": (11, 2),
-    "commit-other-apps": (1, 4),
+    "prepare-other-apps": (1, 3),
+    "move-other-apps": (11, 6),
+    "commit-other-apps": (1, 7),
     "finish": (4, 22),
 }
 _MARKER = re.compile(r"^ *<!-- screen: (\S+) -->$", re.MULTILINE)

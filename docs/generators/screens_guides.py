@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from docs.generators.screens_shell import ScreenError, Shell
-from portkey_migrate.commands.rehearsal.run import REFUSED, ROLLED_BACK
+from portkey_migrate.commands.rehearsal.run import ROLLED_BACK
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from tests.support.homes import answer
 
@@ -42,7 +42,7 @@ def three_machines(shell: Shell) -> NamedScreens:
     yield "plan", shell.type("migrate plan")
     shell.type("migrate doctor")
     shell.type("migrate inventory")
-    yield "preflight", shell.type("migrate preflight", REFUSED)  # the first phase takes the snapshots that it misses
+    yield "preflight", shell.type("migrate preflight")
     yield "state-backup", shell.type("migrate state backup")
     yield "ready", shell.type("migrate advance")
     shell.type("migrate preflight")

@@ -107,9 +107,9 @@ class MigrateError(Exception):
         given = [self.hint] if isinstance(self.hint, (str, Hint)) else self.hint
         return [Hint(hint) if isinstance(hint, str) else hint for hint in given if hint]
 
-    def proposes(self, argument: str) -> bool:
-        """Whether one of the next commands has this argument."""
-        return any(argument in hint.command.split() for hint in self.hints)
+    def proposes(self, words: str) -> bool:
+        """Whether one of the next commands has these words."""
+        return any(f" {words} " in f" {hint.command} " for hint in self.hints)
 
     @property
     def has_default_state(self) -> bool:
@@ -225,6 +225,7 @@ class NotVerified(NeedsOperator):
     """A step or a check of a transition did not succeed in time."""
 
     code = "PKM-0720"
+    effect: str = ""  # what the row should have achieved, such as `starts:target`
     declined: bool = False  # the row is a question, and the operator has said no
 
 

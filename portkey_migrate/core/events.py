@@ -140,12 +140,15 @@ def to_each(*listeners: EventHandler) -> EventHandler:
 
 
 class StateLine(str):  # noqa: SLOT000 (a text cannot have slots)
-    """The line of a result that says only which state a subject has reached. A terminal counts those with the same state."""
+    """The line of a result that says which state a subject has reached. A pipe gets this text, and a terminal gets sentences from the fields."""
 
     subject: str
     state: str
+    soak_until: datetime | None
+    runs_on: str  # the cluster that serves the users of an app; "": the line does not say
+    rollback: str  # what the rollback of this app alone does, and until when; "": it has none
 
-    def __new__(cls, subject: str, state: str) -> Self:
-        line = super().__new__(cls, f"{subject} is {state}")
-        line.subject, line.state = subject, state
+    def __new__(cls, subject: str, state: str, soak_until: datetime | None = None, runs_on: str = "", rollback: str = "") -> Self:
+        line = super().__new__(cls, f"{subject} is {state}" + (f", soaks until {soak_until:%Y-%m-%d %H:%M} UTC" if soak_until else ""))
+        line.subject, line.state, line.soak_until, line.runs_on, line.rollback = subject, state, soak_until, runs_on, rollback
         return line

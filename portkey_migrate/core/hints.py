@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Hint:
-    """A next command of an error: `migrate advance app/blog (tries again)`. A command without a remark can be given as a plain string."""
+    """A next command of an error: `migrate advance app blog (tries again)`. A command without a remark can be given as a plain string."""
 
     command: str
     text: str = ""
@@ -57,6 +57,11 @@ def file_lines(*lines: str) -> list[Fix]:
     return [FileEdit(to_copy=line) for line in lines]
 
 
+def arguments(subject: str) -> str:
+    """The subject as every screen spells it in a command: `app speedtest`."""
+    return subject.replace("/", " ", 1)
+
+
 def back_to_planned(subject: str) -> str:
     """The command that removes a preparation which no longer fits its app."""
-    return f"migrate rollback {subject.replace('/', ' ')} --to planned"
+    return f"migrate rollback {arguments(subject)} --to planned"

@@ -15,7 +15,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.conditions import condition_holds, condition_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import OWNERS
-from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.hints import FileEdit, Fix, arguments
 from portkey_migrate.core.model import EXPORTED, Plan, value_at
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
@@ -115,14 +115,14 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
     inventory, passes = inventory_of(context), []
     for volume in inventory.copied:
         if why := copies_of(context).why_lost(Pass(volume.namespace, volume.claim, "source", TIMED)):
-            again = Fix("start new Pods", f"migrate advance {context.subject.replace('/', ' ')}")
+            again = Fix("start new Pods", f"migrate advance {arguments(context.subject)}")
             return block(f"the last pass of {volume.label} would have to read all files again, because {why}", again, cluster="both")
         result = context.results.get(f"copy-{TIMED}:source/{volume.label}")
         if result is None or "seconds" not in result.values:
             return warn(f"the time of a pass of {volume.label} is not known", cluster="both")
         passes.append(float(result.values["seconds"]))
     stops = max(sum(bool(member.replicas) for member in inventory.members) - len(inventory.replicated), 1)
-    total, measured = stops * STOP_AND_ROUTE + max(passes, default=0.0), [f"a pass took {duration(max(passes))}"] if passes else []
+    total, measured = stops * STOP_AND_ROUTE + max(passes, default=0.0), [f"the last copy took {duration(max(passes))}"] if passes else []
     measured += [f"{stops} workloads stop one after the other"] if stops > 1 else []
     total += _DIVERSION if any(relay.services for relay in inventory.relays) else 0.0
     pods = pods_of(context, "source")

@@ -94,7 +94,7 @@ def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case):
         said = move.result()
 
     assert "copy-again:source/pictures: its Pod on the source was killed by signal 9. Starting it again" in said
-    assert "a pass took" in said
+    assert "the last copy took" in said
     assert started_copy_pods(case) == [3, 3]
     assert (target.volume_folder("album", "pictures") / "first.jpg").read_text() == "a picture"
     assert (copy_pods(source, "album"), copy_pods(target, "album"), case.served_by(ALBUM)) == ({}, {}, "cellar")
@@ -172,7 +172,7 @@ def test_volume_that_is_90_percent_full_moves_and_comes_back(case, small_disks):
     before = k3s.checksum()
     refusal = case.migrate("rollback app notes -y", status=7)
     assert "keep-replaced-in" in refusal
-    assert "migrate rollback app/notes --overwrite" in refusal
+    assert "migrate rollback app notes --overwrite" in refusal
     assert (k3s.checksum(), case.served_by(NOTES)) == (before, "cellar")
     assert "saves nothing of what it replaces" in case.migrate("rollback app notes --overwrite -y", status=2)
     case.migrate(f"rollback app notes --overwrite --confirm {PLAN_NAME}")

@@ -198,7 +198,7 @@ def test_records_in_an_empty_dir_stop_a_drain(start_home):
     outputs = (home.do("advance", status=None) for _ in range(6))
     output = next(output for output in outputs if "✖" in output)
     assert CHECK in output
-    assert "migrate preflight node/scullery" in output
+    assert "migrate preflight node scullery" in output
     assert (home.served_by(PANTRY), home.faults()) == ("scullery", [])
 
 

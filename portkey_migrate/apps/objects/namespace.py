@@ -18,7 +18,7 @@ from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HEL
 from portkey_migrate.core.cluster.selectors import selector_keys
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Item, Undo
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
 from portkey_migrate.core.model.changes import annotation_path
@@ -182,7 +182,7 @@ class CopySecret(Step):
             raise Blocked(
                 f"Secret {self.namespace}/{self.secret} has another value on the target",
                 check="secrets-are-equal",
-                hint=f"migrate preflight {context.subject.replace('/', ' ')}",
+                hint=f"migrate preflight {arguments(context.subject)}",
             )
         return {}
 
@@ -230,7 +230,7 @@ def _has_room(context: Context, namespace: str) -> CheckResult:
     existing = sorted({f"{ref.kind} {ref.name}" for ref in taken})
     values = {"value": len(existing), "threshold": 0, "cluster": "target"}
     if existing and any(context.pods(member.ref("target")) for member in inventory.members if member.namespace == namespace):
-        adopt = Fix("if you have moved it by hand, stop it on K3s, and then", f"migrate adopt {context.subject.replace('/', ' ')}")
+        adopt = Fix("if you have moved it by hand, stop it on K3s, and then", f"migrate adopt {arguments(context.subject)}")
         return block(f"it runs on Talos already, and also on K3s: {', '.join(existing[:5])}", [adopt, "if that is another app, rename it"], **values)
     if existing:
         has_claim = any(ref.kind == "PersistentVolumeClaim" for ref in taken)

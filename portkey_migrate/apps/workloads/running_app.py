@@ -14,7 +14,7 @@ from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.workloads import is_off, is_selected, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.core.errors import Blocked, NotServed
-from portkey_migrate.core.hints import Fix, file_lines
+from portkey_migrate.core.hints import Fix, arguments, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, matches, products, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
@@ -91,7 +91,9 @@ def source_is_serving(context: Context) -> CheckResult:
     if switched and len(switched) >= sum(not is_off(member) for member in inventory.members) and (by_hand := _moved_or_gone(context)) is not None:
         return by_hand
     if switched:
-        return block("; ".join(switched), Fix("change that back, or prepare it again", f"migrate rollback {context.subject} --to planned"), **values)
+        return block(
+            "; ".join(switched), Fix("change that back, or prepare it again", f"migrate rollback {arguments(context.subject)} --to planned"), **values
+        )
     if not_ready and before_the_drain(context):
         return warn(f"{WAITS}. After the switchover, it can return only with that machine", **values)
     if not_ready:

@@ -42,7 +42,8 @@ class LabHints(NamedTuple):
         ends = {subject.id: subject.soak_until for subject in subjects if subject.soak_until is not None and subject.soak_until > now}
         if not ends:
             return lines
-        hint = f"To end the soak in the lab: {self._wait(ends.get(id_) or min(ends.values()))}"
+        of_phase = [ends[subject.id] for subject in subjects if subject.id in ends and id_ == f"phase/{subject.phase}"]
+        hint = f"To end the soak in the lab: {self._wait(ends.get(id_) or max(of_phase, default=min(ends.values())))}"
         return [*lines[:-1], hint, lines[-1]] if id_ else [*lines, hint, "Then: migrate advance"]
 
     def _world(self) -> str:

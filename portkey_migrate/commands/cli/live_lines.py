@@ -5,7 +5,9 @@ from __future__ import annotations
 import io
 import sys
 import threading
-from collections.abc import Sequence
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 from rich.live_render import LiveRender
 from rich.text import Text
@@ -15,7 +17,7 @@ from portkey_migrate.commands.report.drawing.terminal import plain_console, term
 from portkey_migrate.core.text import duration
 
 _CUT = "..."
-_TICK = 1.0  # seconds
+_TICK = 0.1  # seconds
 _MOST = 12  # lines; those that have scrolled off the screen could not be cleared
 
 
@@ -26,21 +28,43 @@ class LiveLines:
         self._console = plain_console(file=io.StringIO(), force_terminal=True, color_system=None)
         self._live = LiveRender("")
         self._lines: Sequence[str] = ()
-        self._counter: threading.Thread | None = None  # noqa: TID251 (see `count_seconds`)
+        self._title, self._silent_since = "", 0.0  # of the line that counts seconds
+        self._counter: threading.Thread | None = None  # noqa: TID251 (see `_count`)
         self._has_output = threading.Event()
+        self._counts_after_fork = False
 
-    def count_seconds(self, title: str) -> None:
-        """Shows for how long a command has been working, from its first second until it prints anything."""
+    @contextmanager
+    def busy(self, title: str) -> Iterator[None]:
+        """Counts the seconds of a command until it prints anything, and again whenever `show` gets no lines."""
+        self._title = title
+        self.show(())
+        try:
+            yield
+        finally:
+            self._title = ""
+            self.clear()
 
+    def show(self, lines: Sequence[str]) -> None:
+        """`lines` are already escaped."""
+        if lines:
+            self._stop_counting()
+            self._draw(lines)
+        elif self._counter is None:
+            self.clear()
+            self._silent_since = _now()
+            self._count()
+
+    def _count(self) -> None:
         def redraw() -> None:
-            seconds = 0
-            while not self._has_output.wait(_TICK):
-                seconds += 1
-                self._draw([f"◐ {title}  {duration(seconds)}"])
+            while not self._has_output.wait(_TICK) and self._title:
+                if seconds := int(_now() - self._silent_since):
+                    self._draw([f"◐ {self._title}  {duration(seconds)}"])
 
-        self._has_output.clear()
-        self._counter = threading.Thread(target=redraw, daemon=True)  # noqa: TID251 (it counts the time of the operator, also in the lab)
-        self._counter.start()
+        if self._title:
+            self._has_output.clear()
+            counter = threading.Thread(target=redraw, daemon=True)  # noqa: TID251 (it counts the time of the operator, also in the lab)
+            counter.start()
+            self._counter = counter
 
     def _stop_counting(self) -> None:
         if (counter := self._counter) is not None:
@@ -48,15 +72,18 @@ class LiveLines:
             counter.join()
             self._counter = None
 
-    def show(self, lines: Sequence[str]) -> None:
-        """`lines` are already escaped."""
+    def before_fork(self) -> None:
+        """A rehearsal forks for each command, and the child would inherit the locks that the counter holds."""
+        self._counts_after_fork = self._counter is not None
         self._stop_counting()
-        if not lines:
-            self.clear()
-        elif lines != self._lines:
-            self._draw(lines)
+
+    def after_fork(self) -> None:
+        if self._counts_after_fork:
+            self._count()
 
     def _draw(self, lines: Sequence[str]) -> None:
+        if lines == self._lines:
+            return
         terminal = terminal_of(sys.stderr)
         width = max(terminal.width - 1, len(_CUT) + 1)  # a line that fills the width wraps on some terminals, and could not be cleared
         texts = [Text(terminal._replace(colour=False).print(line)) for line in lines[:_MOST]]
@@ -82,4 +109,8 @@ class LiveLines:
 
     def keep(self) -> None:
         """Leaves the lines on the screen, because replacing them would erase the message of a signal handler. The next ones begin at the cursor."""
-        self._live, self._lines = LiveRender(""), ()
+        self._live, self._lines, self._title = LiveRender(""), (), ""
+
+
+def _now() -> float:
+    return time.monotonic()  # noqa: TID251 (the clock of the lab is not that of the operator)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 from portkey_migrate.commands.cli.closed_pipes import write_to_stderr, write_to_stdout
@@ -18,11 +19,19 @@ from portkey_migrate.commands.report.progress.progress import question_page
 _INDENT = 6
 #: What is running now. It may be shown only if `updates_lines()` is true, and all other output clears it.
 LIVE = LiveLines()
+os.register_at_fork(before=LIVE.before_fork, after_in_parent=LIVE.after_fork, after_in_child=LIVE.keep)
 
 
 def updates_lines() -> bool:
     """Whether stderr is a terminal that can clear a line."""
     return sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
+
+
+@contextmanager
+def busy(title: str) -> Iterator[None]:
+    """Shows on a terminal that a command is working, and for how long it has printed nothing."""
+    with LIVE.busy(title if updates_lines() else ""):
+        yield
 
 
 def result(page: Page, fmt: str = "table") -> None:
@@ -40,6 +49,7 @@ def screen(page: Page, fmt: str) -> None:
     """Replaces the content of the terminal. What does not fit is left out at the end, because the terminal would scroll the beginning away."""
     import shutil
 
+    LIVE.clear()
     terminal = terminal_of(sys.stdout)
     height = shutil.get_terminal_size().lines - 1
     lines = formats.render(page, fmt, terminal).splitlines()

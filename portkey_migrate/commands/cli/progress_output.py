@@ -82,6 +82,7 @@ class ProgressPrinter:
             finally:
                 with self._lock:
                     self._open_questions -= 1
+                    self._show_live(())
 
         return ask_after_lines
 
@@ -90,6 +91,7 @@ class ProgressPrinter:
         with self._lock:
             if self._is_short:
                 printing.progress(self._short.at_end())
+                self._show_live(())
 
     def finish(self, result: Sequence[str]) -> None:
         """Prints the pending lines, unless they are part of the result on stdout. Must be called before the result is printed."""

@@ -23,6 +23,7 @@ from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.progress.outcome import OutcomePage
 from portkey_migrate.core import events
 from portkey_migrate.core.errors import Interrupted, MigrateError, Usage
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.journal.read import Snapshot, history, load
 
 if TYPE_CHECKING:
@@ -94,8 +95,8 @@ class SharedOptions(NamedTuple):
 class Verb(click.Command):
     """A command whose function gets the shared options as one argument, `shared`."""
 
-    def __init__(self, *arguments: Any, busy: str = "", **options: Any) -> None:
-        """`busy`: what a terminal shows until the first output, for a command that can take seconds."""
+    def __init__(self, *arguments: Any, busy: str = "Working", **options: Any) -> None:
+        """`busy`: what a terminal shows while the command has nothing else to show."""
         super().__init__(*arguments, **options)
         self.busy = busy
 
@@ -103,13 +104,8 @@ class Verb(click.Command):
         given = {name: ctx.params.pop(name) for name in SharedOptions._fields if name in ctx.params}
         given["home"] = given["home"] or ctx.find_root().params["home"]  # it can stand before the verb: `migrate -C DIR status`
         ctx.params["shared"] = SharedOptions(**given)
-        if not (self.busy and printing.updates_lines()) or given.get("events"):
+        with printing.busy("" if given.get("events") else self.busy):
             return super().invoke(ctx)
-        printing.LIVE.count_seconds(self.busy)
-        try:
-            return super().invoke(ctx)
-        finally:
-            printing.LIVE.clear()
 
 
 def known_subject(shared: SharedOptions, subject: str | None, *, rolls_back: bool = False) -> str | None:
@@ -160,18 +156,19 @@ def run(verb: str, shared: SharedOptions, subject: str | None, do: Callable[[Ses
     down = journal_status.down_apps(shared.home, shared.state, utc=shared.utc)
     lines = lines if outcome.error is not None else (*lines, *down.values())
     printer.finish(outcome.lines if shared.output in ("table", "wide") else ())
-    page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, printing.redraws(), outcome.details)
+    tz = UTC if shared.utc else None
+    page = OutcomePage(verb, outcome.subject, outcome.state, outcome.exit, lines, outcome.error, world, printing.redraws(), outcome.details, tz)
     printing.result(page, shared.output)
     if outcome.error is not None:
         outcome.error.down = down
         with_logs = sys.stderr.isatty() or verb == "try"  # they are the result of a trial, and have ended with it
-        printing.notice(failures.Failure(outcome.error, tz=UTC if shared.utc else None, with_logs=with_logs))
+        printing.notice(failures.Failure(outcome.error, tz=tz, with_logs=with_logs))
     return int(outcome.exit)
 
 
 def _after_interrupt(error: MigrateError, opened: Session, printer: progress_output.ProgressPrinter, options: Options, subject: str | None) -> Any:
     """After Ctrl-C: shows what is down and how to continue or roll back. During an outage it asks which of the two, if there is a terminal."""
-    typed = words.arguments(subject) if subject else ""
+    typed = arguments(subject) if subject else ""
     down = printer.down
     if down and subject not in (None, "all") and options.prompt is not None:
         choice = options.prompt(f"{subject} is down. Roll back to K3s now, or stop and leave it down? [rollback/stop] ").strip().lower()

@@ -154,7 +154,7 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     # No conversion of the last server runs this check here, because the operator switches K3s off.
     yield Item({"task": "nothing-is-forgotten", "done": "everything-is-assigned"}, "blocks while a workload, claim or route would end with K3s")
     names = ", ".join(machine.name for machine in home.machines)
-    yield Item({"task": "k3s-may-end", "ask": f"Has each app worked on Talos for a week? Then run `migrate finish`, and switch off K3s ({names})."})
+    yield Item({"task": "k3s-may-end", "ask": f"Does each app work on Talos? Then run `migrate finish`, and switch off K3s ({names})."})
 
 
 def _wave(home: Home, apps: Sequence[str]) -> Iterator[Row]:

@@ -20,6 +20,7 @@ from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehe
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.journal import read
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -115,7 +116,7 @@ def kill_all(request: RehearsalRequest, home: Path, scratch: Path, tally: Tally,
 
 
 def repeat_command(request: RehearsalRequest, point: str) -> str:
-    return f"migrate rehearse {request.subject} --seed {request.seed} --world {request.world} --kill {point}"
+    return f"migrate rehearse {arguments(request.subject)} --seed {request.seed} --world {request.world} --kill {point}"
 
 
 def without_faults(request: RehearsalRequest) -> RehearsalRequest:
@@ -288,7 +289,7 @@ def kill_and_repeat(recorded_run: RecordedRun, point: Point, home: Path, scratch
 def kill_at_point(request: RehearsalRequest, kill: str, home: Path, scratch: Path, tally: Tally) -> dict[str, Any]:
     """Tests one crash point, with a simulated and with a real kill."""
     direction, _, number = kill.rpartition("-")
-    hint = f"migrate rehearse {request.subject} --kill all"
+    hint = f"migrate rehearse {arguments(request.subject)} --kill all"
     if direction not in ("", "back") or not number.isdigit():
         raise Usage(f"{kill!r} is not a crash point", why="a point is `all`, a number, or back-NUMBER", hint=hint)
     recorded_run, document = record(direction or "forward", without_faults(request), home, scratch / "recorded")

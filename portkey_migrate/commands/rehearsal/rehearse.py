@@ -14,6 +14,7 @@ from portkey_migrate.commands.rehearsal.run import RehearsalRequest
 from portkey_migrate.commands.rehearsal.sampling import EVERYTHING, Sample
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.core.plan.faults import did_you_mean
 from portkey_migrate.lab import faults
@@ -103,7 +104,7 @@ def refuse_unknown_names(request: RehearsalRequest) -> None:
     for state in {request.to, request.rollback_at} - {None} if kind != whole_plan.ALL else ():
         states = kinds.lifecycle(kind, "").states
         if state not in states:
-            raise Usage(f"{kind} has no state {state}", why=f"the states are {', '.join(states)}", hint=f"migrate graph {request.subject}")
+            raise Usage(f"{kind} has no state {state}", why=f"the states are {', '.join(states)}", hint=f"migrate graph {arguments(request.subject)}")
     if request.scenario is not None and request.scenario not in scenarios.registry():
         near = did_you_mean(request.scenario, scenarios.names())
         raise Usage(f"there is no scenario {request.scenario}{near}", why=SCENARIOS_ARE_LISTED, hint="migrate rehearse app speedtest")

@@ -15,7 +15,7 @@ from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, 
 from portkey_migrate.commands.report.drawing.terminal import Terminal
 from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import OpenTransition, effect
-from portkey_migrate.core.errors import FailedMove, Locked, MigrateError, OutsideWindow, PlanInvalid, RolledBack
+from portkey_migrate.core.errors import FailedMove, Locked, MigrateError, NotVerified, OutsideWindow, PlanInvalid, RolledBack
 from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.results import NEEDS_ACTION
@@ -23,6 +23,8 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.to_undo import leftovers
 
 # ---- the summary of a failed move ----
+
+_FAILURES = {"stops:source": "did not stop on K3s", "starts:target": "did not start on Talos", "answers:target": "did not work on Talos"}
 
 
 class FailureSummary(NamedTuple):
@@ -39,27 +41,32 @@ def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
     if not failed or failed.transition is None:
         return own
     if isinstance(error, RolledBack):
-        return _after_rollback(failed, error.why, tz, others_down=bool(error.down or error.others))
+        return _after_rollback(error, failed, tz)
     # The summary replaces the sentence that names the step and the object at which a rollback has stopped.
     cause = error.failed.what if error.failed is not None and failed.transition.direction == "back" else ""
     return _while_down(failed, "; ".join(filter(None, (cause, error.why))), tz) or own
 
 
-def _after_rollback(failed: FailedMove, why: str, tz: tzinfo | None, *, others_down: bool) -> FailureSummary:
+def _what_failed(error: MigrateError) -> str:
+    """What the app did not do, if the effect of the failed row says that."""
+    return _FAILURES.get(error.failed.effect, "") if isinstance(error, RolledBack) and isinstance(error.failed, NotVerified) else ""
+
+
+def _after_rollback(error: RolledBack, failed: FailedMove, tz: tzinfo | None) -> FailureSummary:
     subject, rows, now = failed.subject, failed.rows, failed.now
     downtime = ended_downtime(failed.transitions, failed.transition, subject.outage)
     results = (row.result for row in rows if row.transition == failed.transition.id and row.result is not None)
     actions = "".join(f" {result.values[NEEDS_ACTION]}" for result in results if NEEDS_ACTION in result.values)
-    state = f"{subject.id} is {subject.state}.{actions if actions or others_down else ' No action is needed now.'}"
-    return FailureSummary(
-        f"{rolled_back(subject.id, rows, failed.transition, now, tz)}{downtime}", why, " ".join([state, *(f"{one}." for one in leftovers(rows))])
-    )
+    state = f"{subject.id} is {subject.state}.{actions if actions or error.down or error.others else ' No action is needed now.'}"
+    beginning = f"{subject.name} {_what_failed(error) or 'could not move'}. It" if subject.kind == "app" else subject.id
+    what = f"{rolled_back(beginning, rows, failed.transition, now, tz)}{downtime}"
+    return FailureSummary(what, error.why, " ".join([state, *(f"{leftover}." for leftover in leftovers(rows))]))
 
 
 def ended_downtime(transitions: Sequence[Any], rollback: Any, limit: float, wait: float = 0.0) -> str:
-    """` Was down 31s (limit 3m). Up again.`; "" if the move has failed before its downtime. That of an earlier move does not count."""
+    """` It was down for 31s (limit 3m).`; "" if the move has failed before its downtime. That of an earlier move does not count."""
     seconds = sum(outage.seconds() for outage in outages.outages(transitions) if outage.until is not None and outage.until >= rollback.begun)
-    return f" Was down {words.outage(seconds, limit)}.{f' {words.waited(seconds, wait)}.' if wait else ''} Up again." if seconds else ""
+    return f" It was down for {words.outage(seconds, limit)}.{f' {words.waited(seconds, wait)}.' if wait else ''}" if seconds else ""
 
 
 def _while_down(failed: FailedMove, why: str, tz: tzinfo | None) -> FailureSummary | None:
@@ -113,6 +120,8 @@ class Failure(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         error = self.error
         what, why, safe = _texts(error, self.tz)
+        if _what_failed(error) and (result := _cause(error).result) is not None:
+            why = result.message  # without the id of the row, which the first sentence has put into words
         out: list[Block] = [Line(what, indent=4, prefix=f"✖ {error.code} ")]
         faults = error.faults if isinstance(error, PlanInvalid) else ()
         shown = faults if self.every_fault else faults[:MOST_FAULTS]
@@ -138,7 +147,7 @@ def _other_failures(error: MigrateError, tz: tzinfo | None) -> Iterator[str]:
     for subject, other in error.others.items():
         what, why, _ = _texts(other, tz)
         text = what if what == other.what or not why else f"{what} Reason: {why}"
-        yield text if text.startswith(subject) else f"{subject}: {text}"
+        yield text if text.startswith((subject, f"{subject.partition('/')[2]} ")) else f"{subject}: {text}"
 
 
 def _safe(error: MigrateError, safe: str) -> str:

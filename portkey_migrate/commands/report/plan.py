@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, NOTE_COLUMN, Block, Column, Command, Line, Rule, Table
 from portkey_migrate.core import soaks
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.text import count, duration, shell_line
 from portkey_migrate.journal.read import Snapshot
 from portkey_migrate.moves.kinds import lifecycle
@@ -110,7 +111,7 @@ class PlanOverview(NamedTuple):
             Table((*_PHASE_COLUMNS, NOTE_COLUMN) if wide else _PHASE_COLUMNS, tuple(rows)),
         ]
         following = next(iter(self.left), "")
-        more = [Command(f"migrate plan {words.arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
+        more = [Command(f"migrate plan {arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
         command = Command("migrate advance", "continues the next phase") if following else Command("migrate status", "names the next command")
         return [*out, Line(), command, *more]
 
@@ -165,16 +166,22 @@ class PlanPreview(NamedTuple):
         out = [Line(text) for text in (title, words.world(self.world)) if text]
         if not view.lines:
             return [*out, Line("Nothing to do.")]
-        return [*out, Line(), Table(_STEP_COLUMNS, tuple(self._rows())), Line(), *self._summary()]
+        if wide or view.subject.startswith("task/"):  # a task has few steps, and its commands are what the operator wants to see
+            return [*out, Line(), Table(_STEP_COLUMNS, tuple(self._rows())), Line(), *self._summary()]
+        from portkey_migrate.commands.report.plan_activities import activities  # it loads all steps, which the list of phases does not need
+
+        details = Command(f"migrate plan {arguments(view.subject)} -o wide", "shows each object and its undo", "or:  ")
+        return [*out, Line(), activities(view, self._switchover()), Line(), *self._summary(), details]
+
+    def _switchover(self) -> Rule:
+        return Rule(f"---- switchover: from here new writes go to Talos. To roll back: migrate rollback {arguments(self.view.subject)}")
 
     def _rows(self) -> list[tuple[str, ...] | Rule]:
         out: list[tuple[str, ...] | Rule] = []
         last, switchover = "", next((row for row in self.view.lines if row.switchover), None)
         for row in self.view.lines:
             if row is switchover:
-                out.append(
-                    Rule(f"---- switchover: from here new writes go to Talos. To roll back: migrate rollback {words.arguments(self.view.subject)}")
-                )
+                out.append(self._switchover())
             changes = " ".join(part for part in (row.sign, "asks the operator:" if row.object == "you" else row.object, row.change) if part)
             out.append((str(row.n), "" if row.transition == last else row.transition, row.name, "▌" if row.down else "-", changes, row.undo or "-"))
             last = row.transition
@@ -185,10 +192,10 @@ class PlanPreview(NamedTuple):
         signs = [row.sign for row in view.lines]
         counts = [f"{signs.count(sign)} {word}" for sign, word in _SIGNS.items() if sign in signs]
         down = f" The app is down during some steps (limit {duration(view.outage)})." if view.outage else " No downtime expected."
-        typed = words.arguments(view.subject)
+        typed = arguments(view.subject)
         return [
             Line((", ".join(counts) or "Nothing to change") + f".{down}"),
             *(Line(f"{label}: {view.words[key]}") for key, label in _WORDS.items() if view.words.get(key)),
-            Command(f"migrate advance {typed}", "runs these steps, up to the next gate"),
+            Command(f"migrate advance {typed}", "goes on until it is safe to wait"),
             Command(f"migrate preflight {typed}", "runs the checks, changes nothing", "or:  "),
         ]

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 from portkey_migrate.core.errors import MigrateError
-from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.hints import FileEdit, Fix, arguments
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.text import count, listed
 
@@ -46,17 +46,15 @@ def group_by_cause(records: Iterable[Any]) -> list[Cause]:
     return sorted(causes.values(), key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
 
 
-def summary_of_causes(records: Sequence[Any], *, down: bool = False) -> list[str]:
-    """The first cause, then how many causes there are and how they are fixed."""
+def summary_of_causes(records: Sequence[Any]) -> list[str]:
+    """How many causes there are, and how they are fixed."""
     causes = group_by_cause(records)
     if not causes:
         return []
-    subject, _, _check = causes[0].checks[0].partition(": ")
     failed = sum(len(cause.checks) for cause in causes)
     counted = [(sum(cause.by == by for cause in causes), how) for by, how in _FIX_LABELS.items()]
     fixes = ", ".join(f"{number} {how}" for number, how in counted if number)
-    counts = f"{count(failed, 'check')} failed for {count(len(causes), 'reason')}. Fixes: {fixes}."
-    return [f"{subject.partition('/')[2] or subject}: {causes[0].why}", f"{counts}{'' if down else ' Nothing was changed.'}"]
+    return [f"{count(failed, 'check')} failed for {count(len(causes), 'reason')}. Fixes: {fixes}."]
 
 
 def _by(lines: Sequence[Fix]) -> str:
@@ -85,6 +83,7 @@ class Preflight(NamedTuple):
     down: Sequence[str] = ()  # a sentence for each app that is down now
     without_target: bool = False  # the checks that read Talos were left out
     rules: Mapping[str, MigrateError | None] = {}  # by name: the refusal. A window can be closed on the day before a move, so they block nothing here
+    lacks_passphrase: bool = False  # so a move would store no copy of the journal
 
     @property
     def blocked_by(self) -> list[str]:
@@ -133,18 +132,18 @@ class Preflight(NamedTuple):
         out += [Line(sentence, strong=True) for sentence in self.down]
         if words.world(self.world):
             out.append(Line(words.world(self.world)))
-        out += [Line(sentence, strong=n == 0) for n, sentence in enumerate(summary_of_causes(self.results, down=bool(self.down)))]
-        ordered = sorted(self.results, key=lambda record: _ORDER[record.result.verdict])
+        out += [Line(sentence, strong=True) for sentence in summary_of_causes(self.results)]
+        ordered = sorted(self.results, key=lambda record: (_ORDER[record.result.verdict], record.result.passes or not record.data.get("about_data")))
         out += [*self._table(ordered, wide=wide), *self._fixes(ordered)]
         if self.without_target:
-            out.append(Line("Only K3s was checked, because the target does not exist yet."))
+            out.append(Line("Only K3s was checked, because Talos does not exist yet."))
         if self.later and wide:
             out.append(Line(f"Checked during the move: {', '.join(self.later)}"))
         if wide and (passed := [name for name in self.rules if name not in self._refusals]):
             out.append(Line(f"Rules that pass: {', '.join(passed)}"))
         out.append(Line())
         out += [Line(f"{name} refuses the move at present: {refusal.what}", indent=2, prefix="‖ ") for name, refusal in self._refusals.items()]
-        typed = words.arguments(self.subject) if "/" in self.subject else ""
+        typed = arguments(self.subject) if "/" in self.subject else ""
         with_command = [cause for cause in group_by_cause(self.results) if cause.by == "tool" and "\n" not in cause.fix]
         if self.blocked_by:
             return [
@@ -161,7 +160,8 @@ class Preflight(NamedTuple):
         return [
             *out,
             Line("no check blocks the move" + (f", {count(len(warnings), 'warning')}" if warnings else ""), prefix="✔ "),
-            Command(hints[0] if hints else f"migrate advance {typed}".strip()),
+            *([Command("migrate state backup", "protects you if this computer is lost")] if self.lacks_passphrase else []),
+            Command(hints[0] if hints else f"migrate advance {typed}".strip(), label="then:" if self.lacks_passphrase else "Next:"),
         ]
 
     def _table(self, ordered: Sequence[Any], *, wide: bool) -> list[Block]:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Command, Line, Lines, Table
 from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.text import duration, listed, shell_word
 
 _EXITS = {"clean": 0, "blocked": 3}
@@ -28,7 +29,7 @@ class Rehearsal(NamedTuple):
     def _again(self) -> str:
         """The command that repeats this run."""
         options = [f"--{name.replace('_', '-').rstrip('-')} {value}" for name, value in (self.result.get("request") or {}).items() if value]
-        subject = words.arguments(str(self.result.get("subject") or ""))
+        subject = arguments(str(self.result.get("subject") or ""))
         world = f"--world {self.result.get('world')}" if self.result.get("world") not in (None, "portkey") else ""
         return " ".join(part for part in ("migrate rehearse", subject, f"--seed {self.result.get('seed')}", world, *options, "-o json") if part)
 
@@ -76,7 +77,7 @@ class Rehearsal(NamedTuple):
                 Line("The simulation shows your home as `migrate init` saw it, but simpler:"),
                 *(Line(one, prefix="  ") for one in result["simplified"]),
             ]
-        reasons = grouped((why, words.arguments(name)) for name, why in (result.get("not_simulated") or {}).items())
+        reasons = grouped((why, arguments(name)) for name, why in (result.get("not_simulated") or {}).items())
         out += [Line(f"Not simulated: {', '.join(names)} ({why})") for why, names in reasons.items()]
         took = f"{lab_time} of lab time in {real_time}, {result.get('api_calls', 0)} API calls"
         out += [Line(), Line(took)]

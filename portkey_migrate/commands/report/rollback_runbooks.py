@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, Verbatim
 from portkey_migrate.core.errors import UnsafeFile
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.journal import file, seal, state_files
 from portkey_migrate.journal.stored_texts import leads_to_planned
 
@@ -47,7 +47,7 @@ class RollbackRunbooks(NamedTuple):
                 Line(f"{self.subject} has no commands for a rollback by hand. `migrate` writes them when it prepares an app."),
                 Command("migrate history", "shows what was changed; a rollback undoes it in the reverse order"),
             ]
-        typed = words.arguments(self.subject)
+        typed = arguments(self.subject)
         to_planned = any(leads_to_planned(text) for _, text in self.pages)
         return [
             *(Verbatim(tuple(text.splitlines()), "text") for _, text in self.pages),

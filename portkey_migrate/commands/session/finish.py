@@ -18,6 +18,7 @@ from portkey_migrate.commands.session.connections import Connections
 from portkey_migrate.commands.session.end_of_k3s import finish_has_begun, is_finished
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, Usage
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import AppInventory, NodeInventory, Ref
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import taken_over_address
@@ -101,7 +102,7 @@ class Finisher:
             elif not is_finished(self.journal):
                 self.transitions.advance(FINISH_TASK)
         except MigrateError as error:
-            if error.proposes(FINISH_TASK) or (finish_has_begun(self.journal) and not error.hint):
+            if error.proposes(arguments(FINISH_TASK)) or (finish_has_begun(self.journal) and not error.hint):
                 error.hint = "migrate finish"
             raise
         return self._close()

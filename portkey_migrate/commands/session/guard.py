@@ -13,11 +13,11 @@ from portkey_migrate.apps.fence import Fence, close_fence
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.scaling import scale
-from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.commands.session.notifications import Notifications
 from portkey_migrate.core.errors import MigrateError, Refused, UnfinishedMove, Unreachable
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.tasks import REFRESH_TASK
 from portkey_migrate.core.steps import Step
@@ -134,7 +134,7 @@ class Guard:
         for move in journal.open_transitions():
             if move.subject.startswith("app/") and outages.is_down(journal.transitions(move.subject)) and not lock.is_held(self.state):
                 title = f"{move.subject.partition('/')[2]} is down, and no command is running"
-                text = f"Run `migrate advance {words.arguments(move.subject)}` or `migrate rollback {words.arguments(move.subject)}`."
+                text = f"Run `migrate advance {arguments(move.subject)}` or `migrate rollback {arguments(move.subject)}`."
                 yield Finding(f"{move.subject}:{LEFT_DOWN}:{move.id}", messages.problem(move.subject, title, text), is_wrong=True)
 
     def _relays(self) -> Iterator[Finding]:

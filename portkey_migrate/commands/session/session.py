@@ -32,7 +32,7 @@ from portkey_migrate.core import events
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, NeedsOperator, NoKubeconfig, Refused, Unreachable, Usage
 from portkey_migrate.core.events import Event, EventHandler
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK
 from portkey_migrate.core.ports import Clock, Ports
@@ -110,7 +110,7 @@ class Session:
     command: CommandState
 
     def advance(self, subject: str | None, to: str | None = None) -> Outcome:
-        self._doing(f"advance {subject or ''}".strip())
+        self._doing(f"advance {arguments(subject or '')}".strip())
         refuse_unrestored(self.journal, subject)
         refuse_after_finish(self.journal, "be advanced")
         refuse_during_restore(self.journal)
@@ -129,13 +129,13 @@ class Session:
         if GIT_TAKES_OVER not in self.plan.tasks or not all(subjects.reached(f"app/{name}", "committed") for name in self.plan.apps):
             return outcome
         if subjects.has_expired(subjects.find(task)):
-            outcome = replace(outcome, next=f"Next: migrate advance {task}", ahead="")
+            outcome = replace(outcome, next=f"Next: migrate advance {arguments(task)}", ahead="")
         elif subjects.reached(task, "done"):
             return outcome
         return replace(outcome, lines=(*outcome.lines, "Now write Talos' folder, and commit and push it: migrate git"))
 
     def rollback(self, subject: str, to: str | None = None) -> Outcome:
-        self._doing(f"rollback {subject}")
+        self._doing(f"rollback {arguments(subject)}")
         refuse_during_restore(self.journal)
         refuse_unrestored(self.journal, subject)
         refuse_after_finish(self.journal, "be rolled back")
@@ -143,7 +143,10 @@ class Session:
             return self._unless_outdated(_with_next(self._with_users(self._rollback(subject, to), subject)))
         except Unreachable as error:
             if error.cluster == "target" and not self.transitions.waiver.talos_is_off:
-                error.hint = (Hint(f"migrate rollback {subject}", "when Talos answers"), f"migrate rollback {subject} --talos-is-off")
+                error.hint = (
+                    Hint(f"migrate rollback {arguments(subject)}", "when Talos answers"),
+                    f"migrate rollback {arguments(subject)} --talos-is-off",
+                )
             raise
 
     def _rollback(self, subject: str, to: str | None) -> Outcome:
@@ -163,7 +166,7 @@ class Session:
 
     def adopt(self, id_: str) -> Outcome:
         """Records that the operator has moved an app, and then gives it the fence and the relays of a moved one."""
-        self._doing(f"adopt {id_}")
+        self._doing(f"adopt {arguments(id_)}")
         refuse_after_finish(self.journal, "be adopted")
         subjects = self.transitions.subjects
         subject = subjects.find(id_)
@@ -175,7 +178,7 @@ class Session:
 
     def forget(self, id_: str) -> Outcome:
         """Drops an app that was deleted."""
-        self._doing(f"forget {id_}")
+        self._doing(f"forget {arguments(id_)}")
         subjects = self.transitions.subjects
         subject = subjects.find(id_)
         if subject.state != FORGOTTEN:
@@ -187,7 +190,7 @@ class Session:
 
     def try_app(self, id_: str, *, keep: bool, limit: int) -> Outcome:
         """Starts a prepared app on Talos for a test. `limit`: the bytes up to which a volume is copied."""
-        self._doing(f"try {id_}")
+        self._doing(f"try {arguments(id_)}")
         refuse_unrestored(self.journal, id_)
         refuse_after_finish(self.journal, "be tried")
         refuse_during_restore(self.journal)
@@ -208,7 +211,7 @@ class Session:
                 task = subjects.find(REFRESH_TASK)
                 Refresh(subjects.full_lifecycle(task), task, "done", execution, self.transitions.fail, "done", outdated).fire()
         except MigrateError as error:
-            error.hint = "migrate refresh" if error.proposes(REFRESH_TASK) or not error.hint else error.hint
+            error.hint = "migrate refresh" if error.proposes(arguments(REFRESH_TASK)) or not error.hint else error.hint
             raise
         if left := [part.text for part in found if part.is_wrong and not part.steps]:
             raise NeedsOperator(left[0], why=". ".join(left[1:]), safe="All else is up to date.", hint="migrate refresh")

@@ -9,7 +9,7 @@ from typing import NoReturn
 from portkey_migrate.apps.workloads.pod_problems import log_excerpts
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Interrupted, LogExcerpt, MigrateError, Refused, Unreachable, Usage
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.trials import INCONCLUSIVE, JUDGING_STEP, PASSED, TRIAL, TrialResult, trial_task
@@ -52,7 +52,10 @@ class Trial:
             if not keep:
                 self.transitions.remove_trial(self.app)
         except Interrupted as stopped:
-            stopped.hint = (Hint(f"migrate try {self.app}", "begins again"), Hint(f"migrate rollback {self.app}", "only removes the trial"))
+            stopped.hint = (
+                Hint(f"migrate try {arguments(self.app)}", "begins again"),
+                Hint(f"migrate rollback {arguments(self.app)}", "only removes the trial"),
+            )
             raise
         return self._outcome(result, logs, draft.namespace, [*_port_forwards(start.context, draft)] if keep else None)
 
@@ -60,14 +63,14 @@ class Trial:
         app = self.subjects.find(self.app)
         life = self.subjects.full_lifecycle(app)
         if self.transitions.rehearsal:
-            raise Refused("a trial runs the code of an app, and the lab has none", hint=f"migrate advance {self.app}")
+            raise Refused("a trial runs the code of an app, and the lab has none", hint=f"migrate advance {arguments(self.app)}")
         if app.strategy != ROLLING:
             raise Refused(f"{self.app} cannot be tried: in this plan, Talos exists only after K3s has stopped", hint="migrate status")
         if self.subjects.plan.entry(self.task) is not None:
             raise Usage(f"`migrate try` needs the name of {self.task}", why="give that task of the plan another name", hint="migrate lint")
         is_moving = self.subjects.journal.open_transition(self.app) is not None
         if app.state != life.prepared or is_moving:
-            hint = f"migrate advance {self.app} --to prepared" if app.state == life.first else f"migrate status {self.app}"
+            hint = f"migrate advance {arguments(self.app)} --to prepared" if app.state == life.first else f"migrate status {arguments(self.app)}"
             raise Refused(
                 f"{self.app} {'has an unfinished move' if is_moving else f'is {app.state}'}, and only a prepared app can be tried", hint=hint
             )
@@ -88,14 +91,17 @@ class Trial:
     def _give_up(self, transition: Transition, task: Subject, error: MigrateError) -> NoReturn:
         """After a step that has failed. That says nothing about the app."""
         if isinstance(error, Unreachable):
-            error.safe, error.hint = "K3s serves the app as before. The next command removes what is left of the trial.", f"migrate try {self.app}"
+            error.safe, error.hint = (
+                "K3s serves the app as before. The next command removes what is left of the trial.",
+                f"migrate try {arguments(self.app)}",
+            )
             raise error
         self.transitions.remove_trial(self.app)
         raise self._refusal(error, self._is_removed) from error
 
     def _refusal(self, error: MigrateError, safe: str) -> Refused:
         reason = error.result.message if error.result is not None else error.what
-        hint = error.hint or Hint(f"migrate advance {self.app}", "moves it without a trial")
+        hint = error.hint or Hint(f"migrate advance {arguments(self.app)}", "moves it without a trial")
         return Refused(f"{self.app} cannot be tried: {reason}", why=error.why, safe=safe, hint=hint)
 
     @property
@@ -110,15 +116,15 @@ class Trial:
         state = self._is_removed if forwards is None else f"It goes on running in the namespace {namespace}. What you change in it is thrown away."
         kept = [
             *(f"To look at it: `{command}`" for command in forwards or ()),
-            *([] if forwards is None else [f"To remove it: migrate rollback {self.app}"]),
+            *([] if forwards is None else [f"To remove it: migrate rollback {arguments(self.app)}"]),
         ]
         if result.outcome == PASSED:
-            lines = (f"{headline}.", *findings, state, *kept, f"Next, switch users over to Talos: migrate advance {self.app}")
+            lines = (f"{headline}.", *findings, state, *kept, f"Next, switch users over to Talos: migrate advance {arguments(self.app)}")
             return Outcome(self.app, "prepared", lines=lines, details={"trial": details})
-        hints = [Hint(f"migrate try {self.app} --keep", "leaves it running")] if forwards is None else []
+        hints = [Hint(f"migrate try {arguments(self.app)} --keep", "leaves it running")] if forwards is None else []
         has_worked = result.start_seconds is not None
-        hints += [] if has_worked else [Hint(f"migrate try {self.app}", "after a fix")]
-        hints += [Hint(f"migrate advance {self.app}", "moves it all the same")] if has_worked or result.outcome == INCONCLUSIVE else []
+        hints += [] if has_worked else [Hint(f"migrate try {arguments(self.app)}", "after a fix")]
+        hints += [Hint(f"migrate advance {arguments(self.app)}", "moves it all the same")] if has_worked or result.outcome == INCONCLUSIVE else []
         error = Refused(headline, why=" ".join(findings), safe=state, hint=hints, log_excerpts=logs)
         return Outcome(self.app, "prepared", error.exit, tuple(kept), error, details={"trial": details})
 

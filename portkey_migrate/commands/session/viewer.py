@@ -19,7 +19,7 @@ from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import Blocked, MigrateError, NoTarget, Refused, Unreachable, Usage
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Plan, Task
 from portkey_migrate.core.model.results import unknown, warn
@@ -88,6 +88,13 @@ class Viewer:
             return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *self._of_machines(context), *of_apps]
         known = self.subjects.find(subject)
         return [*self._entry_checks(known), *self._written(known)]
+
+    def lacks_passphrase(self) -> bool:
+        """Whether neither the settings nor `migrate state backup` have given one for the copies of the journal."""
+        from portkey_migrate.journal.encryption import KEY_FILE
+
+        settings = self.connections.settings
+        return not settings.values.get("passphrase") and not (settings.credentials(self.plan.name) / KEY_FILE).exists()
 
     def assignment(self) -> Assignment:
         """Where each object of K3s belongs."""
@@ -212,5 +219,5 @@ class Viewer:
     def plan_of(self, subject: str) -> preview.PlanView:
         known = self.subjects.find(subject)
         if known.state in self.subjects.full_lifecycle(known).one_way:
-            raise Refused(f"{subject} is {known.state}, so it has no move and no rollback", hint=f"migrate history {subject}")
+            raise Refused(f"{subject} is {known.state}, so it has no move and no rollback", hint=f"migrate history {arguments(subject)}")
         return preview.preview(self.subjects, subject)

@@ -240,7 +240,7 @@ def talos_is_not_bootstrapped(context: Context) -> CheckResult:
     with_data = [one.name for one in installed if context.get(one).object is not None]
     values = {"value": len(with_data), "threshold": 0, "cluster": "talos"}
     if with_data:
-        return block(f"etcd was bootstrapped already: {', '.join(with_data)} has data", Fix(to_copy="migrate history task/bootstrap-etcd"), **values)
+        return block(f"etcd was bootstrapped already: {', '.join(with_data)} has data", Fix(to_copy="migrate history task bootstrap-etcd"), **values)
     return ok(f"no etcd data on {', '.join(one.name for one in installed) or 'any machine'}", **values)
 
 
@@ -280,12 +280,12 @@ def target_is_unused(context: Context) -> CheckResult:
     others = sorted(nodes - kept) if kept else sorted(nodes)[1:]
     values = {"value": len(apps) + len(others), "threshold": 0, "cluster": "target"}
     if apps or others:
-        fix = Fix(to_copy=f"migrate rollback app/{apps[0]} --to planned" if apps else f"migrate rollback node/{others[0]}")
+        fix = Fix(to_copy=f"migrate rollback app {apps[0]} --to planned" if apps else f"migrate rollback node {others[0]}")
         return block(f"these are on the new cluster: {', '.join([*apps, *others])}", fix, **values)
     with suppress(Unreachable):  # afterwards the rollback of its machine cannot ask the cluster for data
         for name in sorted(nodes):
             if found := data_on(context, name):
-                return block(f"{name} has data of the new cluster: {listed(found, _SHOWN)}", Fix(to_copy=f"migrate rollback node/{name}"), **values)
+                return block(f"{name} has data of the new cluster: {listed(found, _SHOWN)}", Fix(to_copy=f"migrate rollback node {name}"), **values)
     return ok("nothing else is on the new cluster", **values)
 
 

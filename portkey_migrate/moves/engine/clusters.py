@@ -122,7 +122,8 @@ class Clusters:
         for side in identity:
             self.journal.pin(side, *identity[side], self.journal.who, replace=replace, **connections[side])
             self.pinned_now = True
-        return f"The clusters are pinned. {shown}{doubt}"
+        was_asked = operator.can_answer(severe=True)  # then the question has shown them
+        return f"The clusters are pinned.{doubt} To see them again: migrate pin" if was_asked else f"The clusters are pinned. {shown}{doubt}"
 
     def _reset_check_results(self) -> None:
         """Resets phases and the tasks that only checked something: their results are from other clusters."""

@@ -11,7 +11,7 @@ from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.events import EventHandler
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.steps import Step
@@ -28,7 +28,7 @@ def failure_of(subject: str, records: Sequence[CheckRecord]) -> Blocked | None:
     if not failed:
         return None
     first = failed[0]
-    what, hint = f"{first.check}: {first.result.message}", f"migrate preflight {subject}"
+    what, hint = f"{first.check}: {first.result.message}", f"migrate preflight {arguments(subject)}"
     lines = [*first.result.fixes]
     for record in failed[1:]:
         lines += [*fix_comment(f"also failed: {record.check}: {record.result.message}"), *record.result.fixes]

@@ -12,6 +12,7 @@ from portkey_migrate.core import events
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnknown, Refused, Unreachable, Usage  # fmt: skip
 from portkey_migrate.core.events import Event, EventHandler
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
@@ -139,7 +140,7 @@ class Execution:
         if machine is not None and kinds.by_name(subject.kind).changes_machines:
             raise Refused(
                 f"{machine.subject.id} is {machine.subject.state}, and machines are converted one after the other",
-                hint=f"migrate advance {machine.subject.id}",
+                hint=f"migrate advance {arguments(machine.subject.id)}",
             )
 
     def rollback_needs(self, subject: Subject) -> RollbackNeeds | None:
@@ -222,7 +223,7 @@ class Execution:
         stand_ins = self.subjects.shared_steps.stand_ins_to_remove(subject, to_state)
         rows, _ = rollback_rows(method, self.subjects.entry(subject), self.subjects.inventory(subject), to_state, started_rows, others, stand_ins)
         changes = {row.name: row.change for _, row in started_rows if row.change is not None}
-        command = f"migrate rollback {subject.id}" + (f" --to {to_state}" if to_state == life.first else "")
+        command = f"migrate rollback {arguments(subject.id)}" + (f" --to {to_state}" if to_state == life.first else "")
         written = [undos.row_for_runbook(self.subjects.journal, row) for row in rows]
         page = runbook.text(subject.id, to_state, command, written, changes, self.subjects.connect()[0], self.subjects.journal.world)
         self.subjects.journal.write_runbook(subject.id, page)

@@ -13,7 +13,7 @@ from portkey_migrate.core.errors import (  # fmt: skip
     Refused,
     RolledBack,
 )
-from portkey_migrate.core.hints import CommitOfTalosFolder, Hint
+from portkey_migrate.core.hints import CommitOfTalosFolder, Hint, arguments
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Subject, Transition
@@ -26,14 +26,14 @@ from portkey_migrate.moves.rollback.without_talos import needs_talos
 
 def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -> Refused:
     """For a failure that users have not noticed."""
-    again = f"migrate advance {subject.id}"
+    again = f"migrate advance {arguments(subject.id)}"
     if isinstance(error, Refused) and not isinstance(error, Blocked):
         error.safe = safe
         return error
     if isinstance(error, NotVerified) and error.declined and error.result is not None:
         return Refused(f"{subject.id}: {error.result.message}", safe=safe, hint=again)
     why = (error.result.fix if error.result is not None else "") or error.why or " | ".join(map(str, error.hints))
-    hints = [Hint(f"migrate preflight {subject.id}")]
+    hints = [Hint(f"migrate preflight {arguments(subject.id)}")]
     if subject.method == GIT_TAKES_OVER:  # its checks need its steps, so `preflight` runs none of them
         first = [Hint("migrate git")] if error.result is not None and any(isinstance(fix, CommitOfTalosFolder) for fix in error.result.fixes) else []
         hints = [*first, Hint(again, "after that fix")]
@@ -43,7 +43,7 @@ def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -
 def rolled_back(subjects: Subjects, back: Transition, safe: str, cause: MigrateError | None = None) -> RolledBack:
     """`cause`: the failure, if it has happened in this command."""
     id_, why = back.subject, back.why if cause is None else cause.what
-    hints = [f"migrate history {id_}" if cause is not None else "", f"migrate advance {id_}"]
+    hints = [f"migrate history {arguments(id_)}" if cause is not None else "", f"migrate advance {arguments(id_)}"]
     what = f"{id_} was rolled back to {back.reaches}: {why}"
     return RolledBack(what, why=why, safe=safe, hint=hints, failed=cause, move=_as_recorded(subjects, id_, back))
 
@@ -57,7 +57,7 @@ def parked(subjects: Subjects, transition: Transition | None, subject: Subject, 
         safe = place_of_data([row for _, row in subjects.started_rows(subject, subjects.full_lifecycle(subject).rollback_state)])
     step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
     what, why = f"{subject.id} has stopped in {step}: {error.what}", "; ".join(filter(None, (more, error.why)))
-    hints = Hint(f"migrate advance {subject.id}", "tries again"), f"migrate rollback {subject.id}"
+    hints = Hint(f"migrate advance {arguments(subject.id)}", "tries again"), f"migrate rollback {arguments(subject.id)}"
     return NeedsOperator(what, why=why, safe=safe, hint=hints, failed=error, move=_as_recorded(subjects, subject.id, transition))
 
 
@@ -66,7 +66,7 @@ def waivers_to_offer(subjects: Subjects, back: Transition, context: Context, err
     row = next((row for row in subjects.journal.rows(back.id) if row.name == error.step), None)
     if row is None:
         return []
-    step, command = copy_back(row), f"migrate rollback {back.subject}"
+    step, command = copy_back(row), f"migrate rollback {arguments(back.subject)}"
     can_go_without = (step and not step.overwrites) or replication_back(row)
     applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: can_go_without, TALOS_IS_OFF: needs_talos(row, context)}
     offers = [Hint(f"{command} {option}") for option, is_offered in applies.items() if is_offered]

@@ -9,8 +9,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, NeedsOperator, Refused
 from portkey_migrate.core.events import StateLine
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Need, Phase, PhaseItem, Task
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.tasks import OwnCommand
@@ -205,7 +207,8 @@ class Phases:
         commands = self._own_commands(todo)
         if any("{target}" in word for command in commands for word in command.words):
             self.subjects.connect()[0]["target"]  # raises `NoTarget` before the operator is asked
-        questions.confirm_commands(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say)
+        later = self._commands_ahead(phase)
+        questions.confirm_commands(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say, later)
         if self._state(phase.id) == PENDING:
             self._enter(phase, OPEN)
         return self._renew_results() if any(self._needs_fresh_results(self.subjects.find(item.subject)) for item in todo) else []
@@ -220,6 +223,12 @@ class Phases:
 
     def _own_commands(self, todo: Sequence[PhaseItem]) -> list[OwnCommand]:
         return [command for item in todo if isinstance(entry := self.plan.entry(item.subject), Task) for command in entry.commands.of(entry.name)]
+
+    def _commands_ahead(self, phase: Phase) -> list[OwnCommand]:
+        """All that the rest of the phase would ask about. The download of a chart asks about its installation."""
+        left = [item for group in phase.items for item in items_to_go(group, self.subjects.reached)]
+        charts = (chart for item in left if isinstance(entry := self.plan.entry(item.subject), Task) for chart in downloads(entry))
+        return [*self._own_commands(left), *(command for chart in charts for command in chart.commands())]
 
     def _in_parallel(self, todo: Sequence[PhaseItem]) -> list[Outcome]:
         if len(todo) == 1:
@@ -305,7 +314,7 @@ class Phases:
 
 
 def _waiting_for_talos(id_: str, lines: Sequence[str], left: str) -> Outcome:
-    stays = f"{left} were not rolled back, and what was prepared for the apps stays on K3s. When Talos answers: migrate rollback {id_}"
+    stays = f"{left} were not rolled back, and what was prepared for the apps stays on K3s. When Talos answers: migrate rollback {arguments(id_)}"
     return Outcome(id_, "", lines=(*lines, stays))
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.errors import MigrateError
-from portkey_migrate.core.items import Check, Confirm, Question
+from portkey_migrate.core.items import Check, Confirm, Item, Question
 from portkey_migrate.core.model import Change, products, split_path
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
@@ -39,6 +39,7 @@ class PlanView:
     outage: float  # budget, seconds; 0: none
     plan_hash: str
     words: dict[str, str]
+    items: tuple[Item, ...] = ()  # one for each line
 
 
 class _StepPreview(NamedTuple):
@@ -55,10 +56,12 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     context = subjects.context(subject)
     context.key = "pm-next"
     lines: list[Line] = []
+    items: list[Item] = []
     down = False
     for state, items in method.forward(entry, context.subject_inventory).items():
         for item in with_stand_ins(items, context) if not life.reached(subject.state, state) else ():
-            n = len(lines) + 1
+            items.append(item)
+            n = len(items)
             if isinstance(item, Step):
                 step = _step(item, context)
                 undo = {OnRollback.STAYS: "stays", OnRollback.IMPOSSIBLE: "stays", OnRollback.NOTHING: "-"}.get(item.on_rollback, step.undo)
@@ -76,7 +79,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     words = dict(method.words)
     if context.inventory is not None:
         words["products"] = products(context.inventory.platforms)
-    return PlanView(id_, method.name, subject.state, tuple(lines), outage, subjects.plan.hash, words)
+    return PlanView(id_, method.name, subject.state, tuple(lines), outage, subjects.plan.hash, words, tuple(items))
 
 
 def _step(step: Step, context: Any) -> _StepPreview:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import Refused, Usage
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Confirm, Item, Question
 from portkey_migrate.core.model.effects import end_of_rollbacks
 from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.core.text import duration, shell_line
+from portkey_migrate.core.text import duration, listed, shell_line
 from portkey_migrate.journal import outages, trust
 from portkey_migrate.journal.rows import Subject, Transition
 
@@ -30,20 +30,25 @@ if TYPE_CHECKING:
 _SHORT = 12  # characters of a digest that the operator has to copy for `--confirm`
 
 
-def confirm_commands(commands: Sequence[OwnCommand], command: str, journal: Journal, operator: OperatorPrompt, say: EventHandler) -> None:
+def confirm_commands(
+    commands: Sequence[OwnCommand], command: str, journal: Journal, operator: OperatorPrompt, say: EventHandler, later: Sequence[OwnCommand] = ()
+) -> None:
     """Asks once for all new and changed commands (docs/decisions/0054). Raises an error if the answer is not yes.
 
-    `-y` does not answer this question. `--confirm` does if it names the digest of exactly these commands. `command`: the current one, for a hint.
+    `commands` run now, and `later` in the rest of the phase. `command`: the current one, for a hint.
+    `-y` does not answer this question. `--confirm` does if it names the digest of exactly these commands.
     """
-    if not commands or not trust.needs_seal(journal.world):  # commands in a lab are simulated
+    if not (commands or later) or not trust.needs_seal(journal.world):  # commands in a lab are simulated
         return
     confirmed = trust.confirmed_commands(journal.lineage)
-    new = {digest: one for one in commands if (digest := _digest(one)) not in confirmed}
+    due, new = _unconfirmed(commands, confirmed), _unconfirmed([*commands, *later], confirmed)
+    # A script gets as far as its first new command, and may confirm only those that run now.
+    if not operator.can_answer(severe=True) and (not due or operator.can_answer(severe=True, name=_digest_of_all(due))):
+        new = due
     if not new:
         return
-    say({"event": "commands", "commands": [f"{one.task}, {one.purpose}: {shell_line(one.words)}" for one in new.values()]})
-    digest_of_all = hashlib.sha256("".join(new).encode()).hexdigest()[:_SHORT]
-    tasks = ", ".join(dict.fromkeys(one.task for one in new.values()))
+    say({"event": "commands", "commands": [f"{own.task}, {own.purpose}: {shell_line(own.words)}" for own in new.values()]})
+    digest_of_all, tasks = _digest_of_all(new), listed([*dict.fromkeys(own.task for own in new.values())])
     answer = operator.answer(
         f"The plan runs these commands for {tasks}. You have not confirmed them yet. May they run on this machine?", digest_of_all
     )
@@ -53,6 +58,14 @@ def confirm_commands(commands: Sequence[OwnCommand], command: str, journal: Jour
     if not answer:
         raise Refused(f"the commands of {tasks} were not confirmed", hint="migrate plan")
     trust.confirm_commands(journal.lineage, new)
+
+
+def _unconfirmed(commands: Sequence[OwnCommand], confirmed: Container[str]) -> dict[str, OwnCommand]:
+    return {digest: command for command in commands if (digest := _digest(command)) not in confirmed}
+
+
+def _digest_of_all(digests: Iterable[str]) -> str:
+    return hashlib.sha256("".join(digests).encode()).hexdigest()[:_SHORT]
 
 
 def _digest(command: OwnCommand) -> str:
@@ -91,8 +104,13 @@ def fill_in(question: str, transitions: Sequence[Transition], method: Method, re
         down=about(of_move, method.rollback_seconds) + (f" ({basis})" if measured else ""),
         automatic_rollback=about(outages.last_automatic_rollback(transitions), of_rollback),
         requested_rollback=about(outages.last_rollback(transitions), of_rollback),
-        rollback_keeps=_ROLLBACK_KEEPS[method.guarantee.writes].format(end=end_of_rollbacks(method.guarantee.data)),
+        rollback_keeps=rollback_keeps(method),
     )
+
+
+def rollback_keeps(method: Method) -> str:
+    """The rest of a sentence that begins with "A rollback"."""
+    return _ROLLBACK_KEEPS[method.guarantee.writes].format(end=end_of_rollbacks(method.guarantee.data))
 
 
 def about(measured: float | None, otherwise: float) -> str:
@@ -119,7 +137,7 @@ def ask(subjects: Subjects, question: str, command: str, *, typed: bool = False,
 
 def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahead: Sequence[Item], verb: str = "advance") -> None:
     """Refuses a move that will ask the operator if nobody can answer."""
-    operator, plan, command = subjects.ports.operator, subjects.plan.name, f"migrate {verb} {subject.id}"
+    operator, plan, command = subjects.ports.operator, subjects.plan.name, f"migrate {verb} {arguments(subject.id)}"
     for item in ahead:
         match item:
             case Question() if not operator.can_answer(severe=True):

@@ -84,7 +84,7 @@ class Run:
         result = repeat_until_final(self.context, check_once, max(left, 0.0), wait)
         if result.verdict != "not-yet":
             return result
-        return result.changed(message=f"{result.message}: the outage budget is used up, except for the time that a rollback needs")
+        return result.changed(message=f"{result.message}. A longer wait would have left no time for a rollback within your limit (`outage`)")
 
     def report_wait(self, name: str, why: str, passed: float, waits_for: str, progress: float | None = None) -> None:
         event: events.Wait = {"event": "wait", "subject": self.transition.subject, "name": name, "why": why, "for": passed, "waits_for": waits_for}

@@ -16,7 +16,7 @@ from portkey_migrate.core.errors import (
     OutcomeUnknown,
     Usage,
 )
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Check, Confirm, Item, Question, Undo, step_of
 from portkey_migrate.core.model import Change
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, block, ok, skip, warn
@@ -49,7 +49,7 @@ class TransitionRunner:
         """Returns when every row is done. Raises a `MigrateError` if a row cannot be completed."""
         rows = self._rows_to_run()
         last_sent = max((row.n for row in rows if row.attempt), default=-1)
-        command = f"{'advance' if self.run.transition.direction == 'forward' else 'rollback'} {self.run.transition.subject}"
+        command = f"{'advance' if self.run.transition.direction == 'forward' else 'rollback'} {arguments(self.run.transition.subject)}"
         questions.confirm_commands(_commands(rows), command, self.run.journal, self.run.operator, self.run.say)
         self._wait_for_unanswered_requests(rows)
         for row in rows:
@@ -106,6 +106,7 @@ class TransitionRunner:
                 step=row.name,
                 result=result,
                 check=item.check if isinstance(item, Check) else "",
+                effect=stored_items.effect_of(item),
                 declined=isinstance(item, (Confirm, Question)),
                 log_excerpts=step_of(item).log_excerpts(change, self.run.context) if change is not None and isinstance(item, (Step, Undo)) else (),
             )
@@ -142,7 +143,8 @@ class TransitionRunner:
             answer = self.run.operator.answer(item.question)
             if answer is None:
                 raise Usage(
-                    f"there is no terminal to ask on: {item.question}", hint=Hint(f"migrate advance {self.run.transition.subject}", "on a terminal")
+                    f"there is no terminal to ask on: {item.question}",
+                    hint=Hint(f"migrate advance {arguments(self.run.transition.subject)}", "on a terminal"),
                 )
             return (
                 ok(f"answered {answer!r}", answer=answer, who=self.run.journal.who)

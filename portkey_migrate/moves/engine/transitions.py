@@ -22,15 +22,18 @@ from portkey_migrate.core.errors import (  # fmt: skip
     Usage,
 )
 from portkey_migrate.core.events import EventHandler, StateLine
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
+from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.tasks import ADOPTED, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
+from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.engine import failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
+from portkey_migrate.moves.engine.questions import rollback_keeps
 from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
 from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -137,7 +140,7 @@ class Transitions:
         if entry and since and until and self.subjects.soaks(subject) and entry.soak + 1 < (until - since).total_seconds():
             text = f"The plan now has a shorter soak for {subject.id}, but a soak that has begun keeps its end."
             if not self.subjects.method(subject).outage_task:
-                text += f" To commit earlier, roll the app back and move it again: migrate rollback {subject.id}"
+                text += f" To commit earlier, roll the app back and move it again: migrate rollback {arguments(subject.id)}"
             self.say({"event": "note", "text": text})
 
     def _refuse_invalid_goal(self, subject: Subject, to: str | None) -> None:
@@ -148,14 +151,14 @@ class Transitions:
         if to not in life.states:
             raise Usage(f"{to!r} is not a state of {subject.kind}", hint=f"migrate graph {subject.kind}")
         if to in life.one_way:
-            raise Usage(f"`advance` does not lead to {to}", hint=("migrate finish", f"migrate forget {subject.id}"))
+            raise Usage(f"`advance` does not lead to {to}", hint=("migrate finish", f"migrate forget {arguments(subject.id)}"))
         if to not in life.gates and not self.rehearsal:
             raise Usage(
                 f"--to must be one of {', '.join(life.gates)}. Only a rehearsal can stop at {to}, which is between two of them",
-                hint=f"migrate advance {subject.id}",
+                hint=f"migrate advance {arguments(subject.id)}",
             )
         if to not in self.subjects.lifecycle(subject).states:
-            raise Usage(f"method {subject.method} has no state {to}", hint=f"migrate graph {subject.id}")
+            raise Usage(f"method {subject.method} has no state {to}", hint=f"migrate graph {arguments(subject.id)}")
 
     def _do_again(self, subject: Subject) -> Outcome:
         """Does a finished task again, because its result is too old or incomplete."""
@@ -174,7 +177,7 @@ class Transitions:
     def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:
         subject = self.subjects.find(id_)
         if subject.state in self.subjects.full_lifecycle(subject).one_way:
-            raise Refused(f"{id_} is {subject.state} and cannot be rolled back", hint=f"migrate history {id_}")
+            raise Refused(f"{id_} is {subject.state} and cannot be rolled back", hint=f"migrate history {arguments(id_)}")
         life = self.subjects.lifecycle(subject)
         targets, stays = dict.fromkeys((life.rollback_state, life.first)), ""
         open_, left = self.subjects.journal.open_transition(id_), list[str]()
@@ -183,7 +186,7 @@ class Transitions:
             if to is None or subject.state == to or rows_to_complete(self.subjects.journal, id_):
                 return Outcome(id_, subject.state, lines=(StateLine(id_, subject.state), *left))
         if to is not None and to not in targets:
-            raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {id_}")
+            raise Usage(f"{id_} can be rolled back to {' or '.join(targets)}, not to {to}", hint=f"migrate rollback {arguments(id_)}")
         if subject.state == life.prepared and open_ is None and not self.waiver.talos_is_off:
             self.remove_trial(id_)
         to_states, method = states_to_roll_back_to(life, subject, open_, to), self.subjects.method(subject)
@@ -191,7 +194,7 @@ class Transitions:
             raise Refused(
                 f"{id_} was rolled back while Talos was off, and that is not complete there",
                 why=f"It can return to {to_states[-1]} when Talos answers, or when all machines of Talos are rolled back",
-                hint=Hint(f"migrate rollback {id_} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
+                hint=Hint(f"migrate rollback {arguments(id_)} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
             )
         for part, to_state in enumerate(to_states, 1):
             back = Rollback(life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:])
@@ -200,7 +203,7 @@ class Transitions:
             stays = "" if rows else method.words.get("stays", "")
             left, subject = [*left, *leftovers(rows)], self.subjects.find(id_)
         reached = StateLine(id_, subject.state)
-        further = f"To remove what was prepared: migrate rollback {id_} --to {life.first}" if subject.state == life.prepared else ""
+        further = f"To remove what was prepared: migrate rollback {arguments(id_)} --to {life.first}" if subject.state == life.prepared else ""
         return Outcome(id_, subject.state, lines=(f"{reached}; {stays}" if stays else reached, *left), next=further)
 
     def _run_special_rollback(self, subject: Subject, open_: Transition | None, *, among_others: bool) -> Transition | None:
@@ -322,7 +325,12 @@ class Transitions:
         kept = self.subjects.method(subject).words.get("stays")
         undone = f"; {kept}." if kept else f". All changes of this move were undone{f', except {stays}' if stays else ''}."
         abort = Abort(life, subject, to_state, self.execution, self._park_rollback, error.what, transition)
-        if (refusal := abort.try_to_fire()) is not None:
+        try:
+            refusal = abort.try_to_fire()
+        except MigrateError as stopped:  # only the error says why a move has failed, and this one takes its place
+            stopped.why = ". ".join(filter(None, (stopped.why, f"The move had failed at {error.what}")))
+            raise
+        if refusal is not None:
             if not isinstance(refusal, Refused):
                 raise refusal
             raise self._park(transition, subject, error, "; ".join(refused.what for refused in abort.refusals)) from error
@@ -381,14 +389,20 @@ class Transitions:
         return Outcome(id_, self.subjects.find(id_).state, error.exit, (), error)
 
     def _at_gate(self, subject: Subject, more: str = "") -> Outcome:
-        line: str = StateLine(subject.id, subject.state)
-        if subject.soak_until is not None:
-            line += f", soaks until {subject.soak_until:%Y-%m-%d %H:%M} UTC"
+        line = self._state_line(subject)
         outcome, soaks = Outcome(subject.id, subject.state, lines=(f"{line}, {more}" if more else line,)), self.subjects.soaks(subject)
         if self.subjects.lifecycle(subject).next_gate(subject.state) is None:
             return replace(outcome, next="Next in the plan: migrate advance", ahead="plan")
         when = ", ".join(filter(None, ("After the soak" if soaks else "Next", self.subjects.method(subject).next.get(subject.state))))
-        return replace(outcome, next=f"{when}: migrate advance {subject.id}", ahead="soak" if soaks else "")
+        return replace(outcome, next=f"{when}: migrate advance {arguments(subject.id)}", ahead="soak" if soaks else "")
+
+    def _state_line(self, subject: Subject) -> StateLine:
+        if subject.kind != "app" or outages.is_down(self.subjects.journal.transitions(subject.id)):
+            return StateLine(subject.id, subject.state, subject.soak_until)
+        method = self.subjects.method(subject)
+        goes_back_alone = subject.serves == "target" and not method.outage_task and subject.method != ADOPTED
+        rollback = rollback_keeps(method) if goes_back_alone else ""
+        return StateLine(subject.id, subject.state, subject.soak_until, CLUSTERS.get(subject.serves or "source", ""), rollback)
 
     def renew_runbooks(self) -> None:
         """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""

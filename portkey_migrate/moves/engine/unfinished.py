@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import UnfinishedMove
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import outages
 from portkey_migrate.moves import kinds
@@ -48,7 +49,7 @@ class Unfinished:
             why = f"it has stopped: {self.transition.error}"
         return UnfinishedMove(
             f"{id_} has to wait: {self.description}", why=why, safe=f"{id_} was not changed.",
-            hint=(f"migrate advance {self.subject.id}", f"migrate rollback {self.subject.id}"),
+            hint=(f"migrate advance {arguments(self.subject.id)}", f"migrate rollback {arguments(self.subject.id)}"),
             names_as_down=self.subject.id if self.down_since else "",
         )  # fmt: skip
 

@@ -24,7 +24,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, fence_label, has_annotations, key_prefix, of_app, own_name, transition_number
 from portkey_migrate.core.cluster.workloads import REPLICA_LABEL
 from portkey_migrate.core.errors import NotRestored, NotServed, Unreachable
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Observation, Ref, Side
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.results import CheckResult, skip, warn
@@ -302,7 +302,7 @@ class CatchUp:
         raise NotRestored(
             f"{self.id_} was moved after the copy of the journal, which lacks the original values of that move",
             why=f"{found}. Complete or undo the move by hand",
-            hint=(Hint(f"migrate adopt {self.id_}", "if it runs on Talos"), Hint("migrate state restore", "after you have undone it")),
+            hint=(Hint(f"migrate adopt {arguments(self.id_)}", "if it runs on Talos"), Hint("migrate state restore", "after you have undone it")),
         )
 
     def _refuse_unknown_preparation(self) -> None:

@@ -45,7 +45,8 @@ def rollback_question(
     return (
         f"{subject.name} stops on Talos and starts on K3s. "
         f"Expected downtime: {downtime}. {data} "
-        f"{f'Checked now: {possible}. ' if possible else ''}{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
+        f"{f'K3s can take it back: {possible}. ' if possible else ''}"
+        f"{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
     )
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import MigrateError, NotServed, Refused, Unreachable
-from portkey_migrate.core.hints import Fixes
+from portkey_migrate.core.hints import Fixes, arguments
 from portkey_migrate.core.items import Undo
 from portkey_migrate.core.model import Change, Observation, Ref, matches
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok, warn
@@ -62,7 +62,7 @@ def _refuse_skipped_undos(subjects: Subjects, subject: Subject, to_state: str, s
             f"the rollback of {subject.id} to {to_state} would not undo {listed(steps)}",
             why=f"portkey-migrate {version} made that change, and the rollback has no such step: the version or the plan has changed since. "
             "Return to that version and plan, or restore the recorded values by hand (`undo` in the history). Then repeat the rollback",
-            hint=f"migrate history {subject.id} -o yaml",
+            hint=f"migrate history {arguments(subject.id)} -o yaml",
         )
 
 

@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
 from portkey_migrate.core.errors import Refused, Unreachable
 from portkey_migrate.core.events import EventHandler
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.text import count
@@ -76,7 +76,7 @@ class RollbackNeeds:
     context: Context
 
     def __post_init__(self) -> None:
-        self._command = f"migrate rollback {self.subject.id}"
+        self._command = f"migrate rollback {arguments(self.subject.id)}"
         self._life = self.subjects.full_lifecycle(self.subject)
 
     def has_nothing_on_talos(self, to_state: str) -> bool:
@@ -266,7 +266,7 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
     if not names:
         return []
     waiting = count(len(names), "step or check waits", "steps and checks wait")
-    lines = [f"{waiting} for Talos. As soon as it answers, run: migrate rollback {subject.id}"]
+    lines = [f"{waiting} for Talos. As soon as it answers, run: migrate rollback {arguments(subject.id)}"]
     if any(is_postponed(row) and stored_items.effect_of(stored_items.from_data(row.item)) == "stops:target" for row in rows):
         shares_data = isinstance(inventory, AppInventory) and bool(inventory.reused or inventory.shares)
         copies_data = isinstance(inventory, AppInventory) and bool(inventory.copied or inventory.replicated)

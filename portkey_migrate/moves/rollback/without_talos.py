@@ -10,6 +10,7 @@ from portkey_migrate.apps.objects.carrying import CarrySetting, KeepSetting
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused, Unreachable, Usage
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.items import Check, Undo
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.effects import POSTPONED
@@ -116,7 +117,7 @@ class SilentTarget:
             f"and it stays a node and a member there, so the cluster may not work again without a restore of etcd.{disk}"
         )
         if not self.operator.can_answer(severe=True, name=plan.name):
-            command = f"migrate rollback {context.subject} --confirm {plan.name}"
+            command = f"migrate rollback {arguments(context.subject)} --confirm {plan.name}"
             raise Usage("the new cluster does not answer", why=f"{question} To agree: {command}", hint=command)
         if not self.operator.confirm_typed(question, plan.name):
             raise Refused("the new cluster does not answer, and the answer was no")

@@ -47,7 +47,7 @@ def written(context: Context, inventory: AppInventory) -> CheckResult:
     measured = [part for part in parts if part.values is not None]
     values = {key: value for part in measured for key, value in (part.values or {}).items()}
     rest = ", ".join(part.text for part in parts if part.values is None)
-    text = "; ".join(filter(None, (", ".join(part.text for part in measured), f"not measured: {rest}" if rest else "")))
+    text = "; ".join(filter(None, (", ".join(part.text for part in measured), f"not measured for {rest}" if rest else "")))
     return ok(text, cluster="target", **values) if measured else skip(text or "not measured", cluster="target")
 
 

@@ -18,6 +18,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, is_off
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Fields, Ref, Volume, value_at
 from portkey_migrate.core.model.answers import CLOSED
 from portkey_migrate.core.model.changes import ObjectKey
@@ -102,7 +103,7 @@ def _pods(context: Context) -> Iterator[AppPod]:
             continue
         workload = context.get(member.ref("target")).object
         if workload is None:
-            raise Blocked(f"Talos lacks {member.kind} {member.namespace}/{member.name}", hint=f"migrate preflight {context.subject}")
+            raise Blocked(f"Talos lacks {member.kind} {member.namespace}/{member.name}", hint=f"migrate preflight {arguments(context.subject)}")
         for pod in pods_of(member, workload):
             account = context.get(Ref("target", "ServiceAccount", pod.namespace, pod.spec.get("serviceAccountName") or "default")).object
             yield pod._replace(spec={"imagePullSecrets": value_at(account, "imagePullSecrets") or [], **pod.spec})

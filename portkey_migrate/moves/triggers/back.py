@@ -10,7 +10,7 @@ from typing import ClassVar, NoReturn
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable
-from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_with_a_pod
@@ -56,7 +56,7 @@ class _Back(Model):
         self.changes = ChangedApp(self.subjects, self.execution.say, self.subject, self.life, self.to_state)
 
     def confirm_changes(self, warning: str) -> None:
-        command = f"migrate rollback {self.subject.id}" + (f" --to {self.to_state}" if self.to_state != self.life.prepared else "")
+        command = f"migrate rollback {arguments(self.subject.id)}" + (f" --to {self.to_state}" if self.to_state != self.life.prepared else "")
         ask(self.subjects, f"{warning} Roll back?", command, typed=True)
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
@@ -70,7 +70,9 @@ class _Back(Model):
     @Rule("every-step-has-an-undo", "No step was attempted that cannot be undone")
     def every_step_has_an_undo(self) -> None:
         if final := self.subjects.step_without_undo(self.subject, self.dest):
-            raise Refused(f"{self.subject.id} cannot be rolled back to {self.dest}: {final} has no undo", hint=f"migrate advance {self.subject.id}")
+            raise Refused(
+                f"{self.subject.id} cannot be rolled back to {self.dest}: {final} has no undo", hint=f"migrate advance {arguments(self.subject.id)}"
+            )
 
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
@@ -82,7 +84,7 @@ class _Back(Model):
         if serves and results[0].passes and "target" in context.identity and any(row.item.get("effect") == "starts:source" for row in rows):
             results += obstacles(context, rows)
         if not (result := worst_of(results, results[0])).passes:
-            what, hint = f"rollback-is-possible: {result.message}", Hint(f"migrate rollback {self.subject.id}", "after that fix")
+            what, hint = f"rollback-is-possible: {result.message}", Hint(f"migrate rollback {arguments(self.subject.id)}", "after that fix")
             raise Blocked(what, why=result.fix, hint=hint, check="rollback-is-possible", result=result)
         if result.verdict == "warn":
             self.execution.say({"event": "note", "text": f"Warning: {result.message}"})
@@ -100,7 +102,7 @@ class _Back(Model):
             self.execution.say({"event": "note", "text": f"Warning: the files in the Pods on Talos were not measured: {error.what}"})
             return
         if not result.passes:
-            id_, hint = no_data_ends_with_a_pod.id, Hint(f"migrate rollback {self.subject.id}", "after that fix")
+            id_, hint = no_data_ends_with_a_pod.id, Hint(f"migrate rollback {arguments(self.subject.id)}", "after that fix")
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
         if FOR_THE_QUESTION in result.values:
             self.execution.say({"event": "note", "text": result.values[FOR_THE_QUESTION]})
@@ -190,7 +192,7 @@ class Rollback(_Back):
         """Refuses a rollback if this check of it does not pass. `to`: the state that the command has to name."""
         result = check_until(self._context, id_, LEASE_TIMEOUT)
         if not result.passes:
-            command = f"migrate rollback {self.subject.id} --to {to}" if to else f"migrate rollback {self.subject.id}"
+            command = f"migrate rollback {arguments(self.subject.id)} --to {to}" if to else f"migrate rollback {arguments(self.subject.id)}"
             hint = Hint(command, "when this check passes")
             raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
         if to and result.verdict == "warn":
@@ -215,11 +217,11 @@ class Rollback(_Back):
         lost = data_lost_with_vm(self.subjects.context(self.subject))
         warning = " ".join(filter(None, (lost_writes_warning(self.subjects), f"Warning: {lost}." if lost else "")))
         question = f"{warning} {self.subject.id}: {self.method.words['back']}. Continue?".lstrip()
-        ask(self.subjects, question, f"migrate rollback {self.subject.id}", typed=bool(warning))
+        ask(self.subjects, question, f"migrate rollback {arguments(self.subject.id)}", typed=bool(warning))
 
     def _ask_about_app(self, warning: str) -> None:
         transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
-        amount, command = self._measure_written(), f"migrate rollback {self.subject.id}"
+        amount, command = self._measure_written(), f"migrate rollback {arguments(self.subject.id)}"
         question = work_by_hand(self._context) + rollback_question(
             self.subject, amount, transitions, started_rows, self.method, self._source_is_ready
         )
@@ -341,5 +343,5 @@ def _refuse_while_needed(subjects: Subjects, subject: Subject, *, talos_is_off: 
         needing, first = dependents[0].id, subjects.full_lifecycle(dependents[0]).first
         raise Refused(
             f"{subject.id} cannot be rolled back while other apps need it: {', '.join(f'{app.id} ({app.state})' for app in dependents)}",
-            hint=f"migrate rollback {needing}" if talos_is_off else f"migrate rollback {needing} --to {first}",
+            hint=f"migrate rollback {arguments(needing)}" if talos_is_off else f"migrate rollback {arguments(needing)} --to {first}",
         )

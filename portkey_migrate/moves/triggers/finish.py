@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import CheckRecord, Statement, Subject
 from portkey_migrate.journal.writer import Journal
@@ -41,11 +42,11 @@ class Finish(Advance):
             unmoved = [subject for subject in left if subject.serves != "target"]
             named = listed([f"{subject.name} ({subject.state})" for subject in unmoved or left], _SHOWN)
             if not unmoved:
-                raise Refused(f"these run on Talos, and are not committed yet: {named}", hint=f"migrate advance {left[0].id}")
+                raise Refused(f"these run on Talos, and are not committed yet: {named}", hint=f"migrate advance {arguments(left[0].id)}")
             raise Refused(
                 f"these have not moved yet: {named}",
                 why="move each of them, adopt one that you have moved by hand, or forget one that is gone",
-                hint=[f"migrate {verb} {unmoved[0].id}" for verb in ("advance", "adopt", "forget")],
+                hint=[f"migrate {verb} {arguments(unmoved[0].id)}" for verb in ("advance", "adopt", "forget")],
             )
 
     def _is_left(self, subject: Subject) -> bool:

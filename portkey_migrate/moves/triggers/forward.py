@@ -14,6 +14,7 @@ from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, OutsideWindow, Refused, Unreachable
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.recipes import Method
@@ -90,7 +91,7 @@ class _Forward(Model):
     def report_left_out(self) -> None:
         if self._leaves_out_checks:
             which = "The other checks" if self.check_records else "The checks of the clusters"
-            self.execution.say({"event": "note", "text": f"{which} did not run. To run them: migrate preflight {self.subject.id}"})
+            self.execution.say({"event": "note", "text": f"{which} did not run. To run them: migrate preflight {arguments(self.subject.id)}"})
 
     # ---- the transition ----
 
@@ -142,7 +143,7 @@ class Advance(_Forward):
         if missing := [str(ref) for ref in deleted if self.subjects.connect()[0][ref.system].read(ref).object is None]:
             raise Refused(
                 f"{self.subject.id} has to be prepared again: Talos lacks {', '.join(missing)}",
-                hint=f"migrate rollback {self.subject.id} --to {life.first}",
+                hint=f"migrate rollback {arguments(self.subject.id)} --to {life.first}",
             )
 
     @Rule("needs-are-met", "Each subject under `needs:` has reached its state")
@@ -150,7 +151,9 @@ class Advance(_Forward):
         for need in self.subjects.entry(self.subject).needs:
             if not self.subjects.reached(need.subject, need.state):
                 state = self.subjects.find(need.subject).state
-                raise Refused(f"{self.subject.id} needs {need.subject} {need.state}; it is {state}", hint=f"migrate advance {need.subject}")
+                raise Refused(
+                    f"{self.subject.id} needs {need.subject} {need.state}; it is {state}", hint=f"migrate advance {arguments(need.subject)}"
+                )
 
     @Rule("soak-is-over", "The soak time has passed")
     def soak_is_over(self) -> None:
@@ -237,7 +240,9 @@ def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, 
     if method.outage_task:  # the app stays down until all others have moved, so the operator has to agree first
         task = subjects.find(method.outage_task)
         if task.state == subjects.full_lifecycle(task).first:
-            raise Refused(f"{subject.id} stops together with all other apps, and {task.id} asks before that", hint=f"migrate advance {task.id}")
+            raise Refused(
+                f"{subject.id} stops together with all other apps, and {task.id} asks before that", hint=f"migrate advance {arguments(task.id)}"
+            )
         if subjects.others_have_stopped(subject):
             return
     _refuse_removed(subjects, subject)
@@ -246,7 +251,7 @@ def refuse_outside_window(subjects: Subjects, subject: Subject, method: Method, 
     if window and when is not None:
         raise OutsideWindow(
             f"{subject.id} may only move {window.text} ({timezone}). The window opens {when:%a %Y-%m-%d %H:%M}",
-            hint=f"migrate advance {subject.id}",
+            hint=f"migrate advance {arguments(subject.id)}",
             until=when,
         )
 
@@ -255,13 +260,13 @@ def _refuse_removed(subjects: Subjects, subject: Subject) -> None:
     """Refuses to start a move of a subject that was removed from the plan. An unfinished one is completed."""
     if subject.id not in subjects.plan.subjects():
         first = subjects.full_lifecycle(subject).first
-        raise Refused(f"{subject.id} is no longer in the plan and cannot advance", hint=f"migrate rollback {subject.id} --to {first}")
+        raise Refused(f"{subject.id} is no longer in the plan and cannot advance", hint=f"migrate rollback {arguments(subject.id)} --to {first}")
 
 
 def refuse_incomplete_rollback(subjects: Subjects, subject: Subject) -> None:
     if rows_to_complete(subjects.journal, subject.id):
         what = f"{subject.id} was rolled back while Talos was off, and that is not complete there"
-        raise Refused(what, hint=f"migrate rollback {subject.id}")
+        raise Refused(what, hint=f"migrate rollback {arguments(subject.id)}")
 
 
 # ---- the rules alone, for `migrate preflight` ----

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import tried_app
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.trial import recipe
@@ -29,7 +30,7 @@ class StartTrial(Advance):
             f"{app} starts on Talos in the namespace {self.draft.namespace}, with copies of its Secrets and its data. "
             "It reaches nothing but DNS, and K3s goes on serving its users. Continue?"
         )
-        ask(self.subjects, question, f"migrate try {app}")
+        ask(self.subjects, question, f"migrate try {arguments(app)}")
 
     def record(self) -> None:
         self._recipe, self.context.copies = {self.dest: recipe.forward(self.draft)}, recipe.inventory_for_removal(self.draft)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Literal
 from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Refused, Usage
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.inventory import NO_FENCE
 from portkey_migrate.core.model.tasks import ADOPTED, NOWHERE
@@ -128,7 +129,7 @@ class Adopt(_ByHand):
         context = self._context
         self._records = entry_checks.run_checks(context, self.subject.id, [registry.check_by_id("talos-serves-the-app")], self.execution.say)
         if (failure := entry_checks.failure_of(self.subject.id, self._records)) is not None:
-            failure.hint = f"migrate adopt {self.subject.id}"
+            failure.hint = f"migrate adopt {arguments(self.subject.id)}"
             raise failure
 
     @OPERATOR_AGREES
@@ -147,7 +148,7 @@ class Adopt(_ByHand):
             if not (row.name.startswith(f"copy-{LAST}:") and row.done_at)
         ]
         question = " ".join((facts, *warnings, *losses, "Record the move?"))
-        ask(self.subjects, question, f"migrate adopt {self.subject.id}", typed=bool(losses))
+        ask(self.subjects, question, f"migrate adopt {arguments(self.subject.id)}", typed=bool(losses))
 
     @computed_once
     def _latest_passes(self) -> dict[str, Row]:
@@ -188,7 +189,7 @@ class Forget(_ByHand):
     @OPERATOR_AGREES
     def operator_agrees(self) -> None:
         question = f"{self.subject.name} will not be moved, rolled back or watched any more. None of its objects or data is deleted."
-        ask(self.subjects, question, f"migrate forget {self.subject.id}", typed=True)
+        ask(self.subjects, question, f"migrate forget {arguments(self.subject.id)}", typed=True)
 
     def statement(self) -> Statement:
         return Statement(self.subject.method, serves=NOWHERE)

@@ -13,7 +13,7 @@ from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, of_app
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import Host, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip
 from portkey_migrate.core.model.tasks import ROLLING
@@ -190,7 +190,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
             failing.append(f"{host.name}{host.path} {reply.result}")
     values = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
-        fix = Fix("repair the app, or prepare it again with another `http:` path", f"migrate rollback {context.subject} --to planned")
+        fix = Fix("repair the app, or prepare it again with another `http:` path", f"migrate rollback {arguments(context.subject)} --to planned")
         return block("; ".join(failing), fix, **values)
     asked = sum(bool(host.path) for host in inventory.hosts)
     return ok(f"{asked} of {asked} hosts answer", **values)

@@ -7,7 +7,7 @@ import zipfile
 
 import pytest
 
-from portkey_migrate import __version__
+from portkey_migrate import RELEASE, __version__
 from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core.commit import installed_commit
 from portkey_migrate.journal import formats
@@ -87,5 +87,5 @@ def test_wheel_names_the_commit_that_it_was_built_from(checkout, tmp_path, sourc
 def test_copy_without_git_has_an_unknown_commit(checkout):
     shutil.rmtree(checkout / ".git")
     shown = subprocess.run([sys.executable, "-c", "import portkey_migrate as p; print(p.__version__)"], cwd=checkout, check=True, capture_output=True)
-    assert shown.stdout == b"0.1.0+unknown\n"
+    assert shown.stdout == f"{RELEASE}+unknown\n".encode()
     assert build(checkout, "wheel").name.endswith(".whl")

@@ -54,7 +54,7 @@ def test_automatic_rollback_reports_first_where_the_app_runs(snapshots: Any, now
     error = RolledBack(
         "app/vaultwarden went back to prepared: app-answers-on-target",
         why="app-answers-on-target: GET /alive 502 x12, wanted 200; service vaultwarden has no endpoints",
-        hint=("migrate history app/vaultwarden", "migrate advance app/vaultwarden"),
+        hint=("migrate history app vaultwarden", "migrate advance app vaultwarden"),
         move=failure_context(snapshots["handover-came-home"](), now),
     )
     text = failures.screen(error, Terminal(width), tz=UTC)
@@ -71,7 +71,7 @@ def test_error_during_an_outage_names_the_silent_node_and_the_runbook(snapshots:
     error = NeedsOperator(
         "app/vaultwarden has stopped in prepared -> quiesced: node-is-responsive",
         why="node-is-responsive: metal0 has not answered since the last Pod was gone",
-        hint=(Hint("migrate advance app/vaultwarden", "looks again"), "migrate rollback app/vaultwarden"),
+        hint=(Hint("migrate advance app vaultwarden", "looks again"), "migrate rollback app vaultwarden"),
         move=failure_context(snapshots["handover-silent-node"](), now),
     )
     check_golden(f"parked-in-the-outage-{width or 'piped'}.txt", failures.screen(error, Terminal(width), tz=UTC))

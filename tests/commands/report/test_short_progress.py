@@ -37,7 +37,7 @@ CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
 DNS = "users pass the relay on K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
 #: The command that was typed, and the two lines of its result.
 AROUND = 3
-MEASURED = ok("", value=31.0, **{EXPECTED_DOWNTIME: "a pass took 1.2s, and the app started in 25s"})
+MEASURED = ok("", value=31.0, **{EXPECTED_DOWNTIME: "the last copy took 1.2s, and the app started in 25s"})
 COPYING = CopyVolume("vaultwarden", "data", "source", "first")
 
 

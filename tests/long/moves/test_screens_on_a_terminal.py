@@ -61,7 +61,7 @@ def test_example_begins_with_the_suggested_commands(shell):
     lines = shell.type("migrate init --example")
     for _ in range(2):
         lines = shell.type(suggested(lines))
-    assert lines[-2:] == ["phase/0-ready is closed", "Next: migrate advance"]
+    assert lines[-2:] == ["The phase 0-ready is closed.", "Next: migrate advance"]
 
 
 def test_default_lab_leads_one_app_to_the_end_of_its_move(shell):
@@ -69,7 +69,7 @@ def test_default_lab_leads_one_app_to_the_end_of_its_move(shell):
     lines = shell.type('eval "$(migrate lab up)"')
     for last in (1, 1, 1, 2):  # preflight, preparation, cutover, and the soak with what follows it
         lines = shell.type(suggested(lines, last))
-    assert lines[-2] == "app/speedtest is committed"
+    assert "speedtest runs on Talos, and its move is complete (state: committed)." in lines
     shell.type(suggested(lines))
 
 

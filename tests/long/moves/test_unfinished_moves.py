@@ -70,7 +70,7 @@ def test_other_apps_wait_for_the_one_that_is_down(operator: LabOperator) -> None
         result = operator.run_command("advance", "app", other, "-y", "-o", "json")
         assert (result.code, result.error["code"], number_of_moves(operator, f"app/{other}")) == (3, "PKM-0350", before)
         assert "app/notes has been down since 2026-01-10 13:3" in result.error["what"]
-        assert result.error["next"] == ["migrate advance app/notes", "migrate rollback app/notes"]
+        assert result.error["next"] == ["migrate advance app notes", "migrate rollback app notes"]
     assert operator.run_command("rollback", "app", "vaultwarden", "--to", "planned", "-y").code == 0
     assert operator.run_command("rollback", "app", "notes", "-y").code == 0
     assert operator.apps_down() == []
@@ -100,7 +100,7 @@ def test_app_parked_during_its_outage_blocks_the_next_switchover(operator: LabOp
         assert (result.code, operator.apps_down(), number_of_moves(operator, "app/notes")) == (7, ["app/vaultwarden"], before), result.err
         assert all(
             part in result.err
-            for part in ("app/vaultwarden has been down since", "migrate advance app/vaultwarden", "migrate rollback app/vaultwarden")
+            for part in ("app/vaultwarden has been down since", "migrate advance app vaultwarden", "migrate rollback app vaultwarden")
         )
 
 
@@ -162,7 +162,7 @@ def test_error_names_each_app_that_has_failed_with_its_downtime(operator):
     for app in ("vaultwarden", "notes"):
         operator.lab.ask("scenario", name="target-never-ready", app=app)
     error = operator.run_command("advance", "-y").err.rpartition("✖ PKM-0611")[2]
-    assert re.findall(r"(app/\w+) was rolled back to K3s and answers .* Was down", error) == ["app/vaultwarden", "app/notes"]
+    assert re.findall(r"(\w+) did not start on Talos. It was rolled back to K3s and answers .* It was down", error) == ["vaultwarden", "notes"]
     assert "No action is needed" not in error
 
 

@@ -32,7 +32,7 @@ def recorded(rehearsal: run.RunningRehearsal) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize(
-    ("app", "world", "has_rows", "rest"), [("vaultwarden", "portkey", False, ""), ("immich", "portkey-apps", True, "; not measured: files on NFS")]
+    ("app", "world", "has_rows", "rest"), [("vaultwarden", "portkey", False, ""), ("immich", "portkey-apps", True, "; not measured for files on NFS")]
 )
 def test_writes_on_talos_are_measured(tmp_path: Path, app: str, world: str, has_rows: bool, rest: str) -> None:  # noqa: FBT001 - a case
     processes.import_modules()

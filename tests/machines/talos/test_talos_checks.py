@@ -374,10 +374,10 @@ def test_target_is_unused_until_another_node_or_an_app_is_on_it(cluster: Home) -
     cluster.systems["target"].nodes = ["metal2"]
     assert result().verdict == "ok"
     cluster.systems["target"].objects = local_volume("metal2")
-    assert (result().message, result().fix) == ("metal2 has data of the new cluster: claim notes/data", "migrate rollback node/metal2")
+    assert (result().message, result().fix) == ("metal2 has data of the new cluster: claim notes/data", "migrate rollback node metal2")
     cluster.plan = replace(cluster.plan, apps={"alpha": App("alpha", "stateless", (), 0.0, 0.0)})
     cluster.states["app/alpha"] = "prepared"
-    assert (result().message, result().fix) == ("these are on the new cluster: alpha", "migrate rollback app/alpha --to planned")
+    assert (result().message, result().fix) == ("these are on the new cluster: alpha", "migrate rollback app alpha --to planned")
     cluster.states["app/alpha"] = "planned"
     cluster.systems["target"].down = True
     assert result().verdict == "ok"

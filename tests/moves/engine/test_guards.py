@@ -234,7 +234,7 @@ def test_shorter_soak_is_reported_and_applies_to_the_next_move(harness, ran):
     harness.plan = replace(PLAN, apps={"x": replace(APP, soak=0.0)})
     note = (
         "The plan now has a shorter soak for app/x, but a soak that has begun keeps its end. "
-        "To commit earlier, roll the app back and move it again: migrate rollback app/x"
+        "To commit earlier, roll the app back and move it again: migrate rollback app x"
     )
     assert notes_of(harness, advance("committed")) == [note, *usual]
     assert harness.run(rollback("prepared")).state == "prepared"
@@ -244,7 +244,7 @@ def test_shorter_soak_is_reported_and_applies_to_the_next_move(harness, ran):
 def test_guards_that_are_left_out_after_a_refusal_are_named(harness, ran):
     harness.plan = replace(PLAN, apps={"x": APP, "y": replace(APP, name="y", needs=(Need("app/x", "prepared"),))})
     assert notes_of(harness, lambda engine: engine.advance("app/y")) == [
-        "The checks of the clusters did not run. To run them: migrate preflight app/y"
+        "The checks of the clusters did not run. To run them: migrate preflight app y"
     ]
     harness.failing = {"backup-is-fresh"}
     assert notes_of(harness, advance("prepared")) == []
@@ -263,7 +263,7 @@ def test_preflight_reports_every_rule_and_keeps_its_exit_status(harness, ran):
     assert passes == {"is-in-the-plan": True, "rollback-is-complete": True, "needs-are-met": False, "soak-is-over": False}
     screen = formats.render(page, "table", Terminal())
     assert "needs-are-met refuses the move at present: app/x needs app/y prepared; it is planned\n" in screen
-    assert screen.endswith("Next: migrate advance app/y\n")
+    assert screen.endswith("Next: migrate advance app y\n")
     assert (page.blocked_by, page.warned_by) == ([], [])
 
 

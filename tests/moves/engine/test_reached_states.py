@@ -74,7 +74,7 @@ def test_repeated_rollback_keeps_what_was_prepared(harness: Harness) -> None:
     for _ in range(2):
         assert run_until_done(harness, rollback()).state == "prepared"
         assert set(harness.values()) == {"a", "b", "old"}
-    assert run_until_done(harness, rollback()).next.endswith(": migrate rollback app/x --to planned")
+    assert run_until_done(harness, rollback()).next.endswith(": migrate rollback app x --to planned")
     assert run_until_done(harness, rollback("planned")).state == "planned"
     assert run_until_done(harness, rollback()).state == "planned"
     assert harness.values() == {"old": 0}
@@ -90,7 +90,7 @@ def test_rollback_of_an_interrupted_preparation_ends_at_planned(harness: Harness
 
 @pytest.mark.parametrize(
     ("to", "command"),
-    [("prepared", "migrate advance app/x"), ("protected", "migrate advance app/x"), ("committed", "migrate advance")],
+    [("prepared", "migrate advance app x"), ("protected", "migrate advance app x"), ("committed", "migrate advance")],
 )
 def test_advance_names_the_next_command_at_each_gate(harness: Harness, to: str, command: str) -> None:
     """At the last gate it is the command for the rest of the plan."""

@@ -25,7 +25,7 @@ SOMETHING_IS_WRONG = 9
 _NOTICE = timedelta(days=1)
 
 
-@click.command("guard", cls=Verb)
+@click.command("guard", cls=Verb, busy="Checking the moved apps")
 @options.clusters
 @options.folders
 def command(shared: SharedOptions) -> int:

@@ -25,7 +25,7 @@ def command() -> None:
     """
 
 
-@command.command("up", cls=run_command.Verb)
+@command.command("up", cls=run_command.Verb, busy="Starting the lab")
 @click.option("--world", metavar="NAME|FILE", default="portkey", show_default=True, shell_complete=completion.worlds, help="The simulated clusters.")
 @click.option("--seed", type=int, default=1, show_default=True, help="The random seed for latencies, faults and requests.")
 @options.folders
@@ -47,6 +47,7 @@ def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
 
 @command.command("wait")
 @click.argument("duration", metavar="DURATION")
+@printing.busy("Letting the time pass")
 def wait(duration: str) -> None:
     """Lets time pass in the lab: 90s, 15m, 48h, 7d."""
     passing = seconds(duration)
@@ -79,6 +80,7 @@ def break_(fault: str, subject: tuple[str, ...]) -> None:
 
 @command.command("verdict")
 @options.output("table", "json", "yaml")
+@printing.busy("Comparing the writes")
 def verdict(output: str) -> int:
     """Reports what users saw during all moves so far. Exit 11 if something went wrong for them."""
     from portkey_migrate.commands.rehearsal import lab_session

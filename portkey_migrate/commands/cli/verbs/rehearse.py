@@ -11,7 +11,7 @@ from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.core.model import aliases
 
 
-@click.command("rehearse", cls=run_command.Verb)
+@click.command("rehearse", cls=run_command.Verb, busy="Rehearsing in the lab")
 @subjects.argument()
 @click.option("--seed", type=int, default=1, show_default=True, help="The random seed for latencies, faults and requests.")
 @click.option(

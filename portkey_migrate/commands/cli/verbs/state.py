@@ -58,7 +58,7 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
     connections.close()
     later = "The clusters get a copy when a move begins."
     if not has_journal:
-        printing.result(OutcomePage("backup", "", "", 0, (*lines, later)), shared.output)
+        printing.result(OutcomePage("backup", "", "", 0, (*lines, later, "Next: migrate advance")), shared.output)
         return 0
     return run_command.run(
         "backup", shared, None, lambda opened: Outcome("", "", lines=(*lines, *(backups.back_up(opened, file, passphrase) or [later])))
@@ -116,10 +116,12 @@ def _asker(shared: run_command.SharedOptions) -> Any:
 
 def _ask_passphrase(is_new: bool) -> str:  # noqa: FBT001 (the signature of `AskPassphrase`)
     """A reference gives its value without the spaces around it, so a typed passphrase loses them too."""
+    printing.LIVE.clear()
     try:
         passphrase = getpass.getpass("New passphrase for copies of the journal: " if is_new else "Passphrase of the journal's copies: ").strip()
         if is_new and getpass.getpass("The same again: ").strip() != passphrase:
             raise Usage("the two passphrases differ", hint="migrate state backup")
     except EOFError:
         raise Usage("no passphrase was typed", hint="migrate state --help") from None
+    printing.LIVE.show(())
     return passphrase

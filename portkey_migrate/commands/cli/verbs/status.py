@@ -8,6 +8,7 @@ from portkey_migrate.commands.cli import journal_status, options, printing, subj
 from portkey_migrate.commands.cli.run_command import SharedOptions, Verb, known_subject
 from portkey_migrate.commands.report.drawing.pages import Page
 from portkey_migrate.core.errors import Usage
+from portkey_migrate.core.hints import arguments
 
 _INTERVAL = 2.0  # seconds
 
@@ -32,7 +33,7 @@ def command(subject: tuple[str, ...], watch: bool, shared: SharedOptions) -> int
         found = next((status for status in (*report.apps, *report.phases, *report.others) if status.subject == wanted), None)
         if found is None:
             known_subject(shared, wanted)  # suggests the nearest name
-            raise Usage(f"{wanted} has not begun", why="the journal has no entry for it", hint=f"migrate plan {wanted}")
+            raise Usage(f"{wanted} has not begun", why="the journal has no entry for it", hint=f"migrate plan {arguments(wanted)}")
         from portkey_migrate.commands.report.status.subject_page import SubjectPage
 
         return SubjectPage(report, found)

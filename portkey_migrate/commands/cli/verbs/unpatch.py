@@ -18,6 +18,7 @@ _PATH = click.Path(path_type=Path, readable=False)
 @click.option("--blocks", type=_PATH, required=True, shell_complete=completion.files, help="The kept blocks of FILE.")
 @click.option("--to", type=_PATH, required=True, shell_complete=completion.files, help="The file to write. It must not exist.")
 @options.output("table", "json", "yaml")
+@printing.busy("Writing the file")
 def command(file: Path, blocks: Path, to: Path, output: str) -> None:
     """Rebuilds a file from the blocks that a rollback has kept.
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime, tzinfo
 from typing import Any
 
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.text import duration
 
 
@@ -50,11 +51,6 @@ def utc(at: datetime | None) -> str | None:
     if at is None:
         return None
     return at.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-
-
-def arguments(subject: str) -> str:
-    """The subject as arguments of a command: `app speedtest`."""
-    return subject.replace("/", " ", 1)
 
 
 def world(name: str) -> str:

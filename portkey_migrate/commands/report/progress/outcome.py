@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from datetime import tzinfo
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report import failures
 from portkey_migrate.commands.report.drawing.fixes import with_commands
 from portkey_migrate.commands.report.drawing.pages import Block, Line
-from portkey_migrate.core.events import StateLine
-from portkey_migrate.core.text import listed
+from portkey_migrate.commands.report.progress.reached_states import in_sentences
 
 
 class OutcomePage(NamedTuple):
@@ -22,8 +22,9 @@ class OutcomePage(NamedTuple):
     lines: Sequence[str]
     error: Any = None
     world: str = ""
-    is_short: bool = False  # on a terminal, the subjects that have reached the same state share a line
+    is_short: bool = False  # on a terminal, states are told in sentences
     details: Mapping[str, Any] = {}  # further keys of the document
+    tz: tzinfo | None = None
 
     def names(self) -> list[str]:
         return [self.subject] if self.subject else []
@@ -42,19 +43,5 @@ class OutcomePage(NamedTuple):
         }
 
     def blocks(self, *, wide: bool) -> list[Block]:
-        return [block for line in (_grouped(self.lines) if self.is_short and not wide else self.lines) for block in with_commands(Line(line))]
-
-
-def _grouped(lines: Sequence[str]) -> list[str]:
-    """`3 apps are prepared: a, b and c`, at the place of the last of them, because a subject can appear with several states."""
-    keys = [(line.subject.partition("/")[0], line.state) if isinstance(line, StateLine) else None for line in lines]
-    out = []
-    for n, (line, key) in enumerate(zip(lines, keys, strict=True)):
-        if key is None or keys.count(key) == 1:
-            out.append(line)
-        elif key not in keys[n + 1 :]:
-            names = [
-                other.subject.partition("/")[2] for other, its_key in zip(lines, keys, strict=True) if its_key == key and isinstance(other, StateLine)
-            ]
-            out.append(f"{len(names)} {key[0]}s are {key[1]}: {listed(names)}")
-    return out
+        lines = in_sentences(self.lines, self.tz) if self.is_short and not wide else self.lines
+        return [block for line in lines for block in with_commands(Line(line))]

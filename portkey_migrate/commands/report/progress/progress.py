@@ -11,6 +11,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Line, Lines, complete, shown
 from portkey_migrate.core import events
 from portkey_migrate.core.events import Event
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration
 
@@ -98,14 +99,12 @@ class Progress:
             return [f"{tried_app(event['subject'])}   {'removal of its trial' if back else 'trial'}"]
         way = "back to" if back and event["leaves"] == event["reaches"] else f"{event['leaves']} ->"
         lines = [f"{event['subject']}   {way} {event['reaches']}{' (rollback)' if back else ''}"]
-        if event.get("automatic"):
-            lines.append(f"  Reason: {event['why']}")
         if not back and not self._runbooks_named and _has_runbook(event["subject"]):
             self._runbooks_named = True
             lines.append("  Rollback steps are recorded in state/undo/")
         if event.get("switchover") and not back:
             lines.append("  The switchover follows. After it, `migrate` does not roll back automatically.")
-            lines.append(f"  To roll back: migrate rollback {words.arguments(event['subject'])}")
+            lines.append(f"  To roll back: migrate rollback {arguments(event['subject'])}")
         return lines
 
     def _on_step(self, event: events.Result) -> list[str]:

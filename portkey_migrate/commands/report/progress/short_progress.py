@@ -93,7 +93,7 @@ class ShortProgress:
             return lines
         if subject.was_declined:
             return [*lines, f"· {subject.name}  Undoing the steps before the question"]
-        return [*lines, f"! {subject.name}  Automatic rollback. Reason: {event['why']}"]
+        return [*lines, f"! {subject.name}  Rolling back automatically"]  # the error at the end says why
 
     def _on_resumed(self, subject: _Subject, event: events.Resumed) -> list[str]:
         return [f"· {subject.name}  Continuing where {event.get('who') or 'the last command'} has stopped"]
@@ -128,7 +128,7 @@ class ShortProgress:
         if verdict not in ("ok", "skip"):
             subject.is_running, subject.has_line = False, True
             failure = self._end_line(subject, "✖", event["name"]) if subject.title else f"✖ {subject.name}  Failed: {event['name']}"
-            return [failure]  # the error or the rollback says why
+            return [failure]  # the error says why
         subject.passed += event["event"] == "check" and verdict == "ok" and not (subject.has_line or subject.row.title or subject.is_going_back)
         if subject.row.quotes and message:
             subject.results.append(message.rpartition(", ")[2] if subject.row.only_the_end else message)

@@ -12,6 +12,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_node
 from portkey_migrate.core import text as core_text
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.text import duration, listed
@@ -122,7 +123,7 @@ def _written(facts: _RecordedFacts, subject: Any) -> str:
     measured = facts.entry_checks.get("written:target")
     last_rollback = max((move.id for move in facts.past.moves if move.direction == "back"), default=0)
     if measured is None or (measured.transition or 0) < last_rollback:
-        return f"since the switchover: not measured yet (`migrate preflight {words.arguments(subject.id)}` measures Ceph volumes and databases)"
+        return f"since the switchover: not measured yet (`migrate preflight {arguments(subject.id)}` measures Ceph volumes and databases)"
     return f"since the switchover: {measured.result.message}; measured {facts.when(measured.at)}"
 
 
@@ -162,7 +163,7 @@ def _rollback_from_talos(facts: _RecordedFacts, subject: Any, end: RollbackEnd |
 
 
 def _command(subject: Any) -> str:
-    return f"`migrate rollback {words.arguments(subject.id)}`"
+    return f"`migrate rollback {arguments(subject.id)}`"
 
 
 def _expected_downtime(of_rollback: float | None, facts: _RecordedFacts) -> str:
@@ -205,7 +206,7 @@ def _postponed(facts: _RecordedFacts, subject: Any) -> str:
     latest = max((move.id for move in facts.past.moves), default=0)
     count = sum(row.transition == latest and effect(row) == POSTPONED for row in facts.past.rows)
     waiting = core_text.count(count, "step or check of the rollback waits", "steps and checks of the rollback wait")
-    return f"{waiting} for Talos, where the app may still run: migrate rollback {subject.id}" if count else ""
+    return f"{waiting} for Talos, where the app may still run: migrate rollback {arguments(subject.id)}" if count else ""
 
 
 def _leftovers(facts: _RecordedFacts) -> str:

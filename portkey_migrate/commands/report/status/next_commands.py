@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status.app_facts import WAITS_FOR_TALOS
 from portkey_migrate.commands.report.status.serving import OpenTransition
 from portkey_migrate.commands.report.status.status import SubjectStatus
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, FINISH_TASK
 
 Commands = list[tuple[str, str]]
@@ -58,7 +58,7 @@ def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTran
     down = sorted((one for one in statuses if one.down_since is not None), key=lambda one: -one.down_seconds)
     parked = sorted(moving, key=lambda subject: moving[subject].transition.outcome != "parked")
     for subject in [*(one.subject for one in down), *parked]:
-        typed = words.arguments(subject)
+        typed = arguments(subject)
         if subject in moving and moving[subject].transition.direction == "back":
             return [(f"migrate rollback {typed}", "finishes the rollback")]
         return [(f"migrate advance {typed}", "checks the last step, then continues"), (f"migrate rollback {typed}", "rolls back to K3s")]
@@ -68,7 +68,7 @@ def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTran
 def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
     for one in statuses:
         if one.symbol == "‖" and one.subject.startswith("app/") and one.soaks != due:
-            typed = words.arguments(one.subject)
+            typed = arguments(one.subject)
             if any(topic == WAITS_FOR_TALOS for topic, _ in one.facts):
                 return [(f"migrate rollback {typed}", "completes the rollback when Talos answers")]
             # Without `--to`, a prepared app stays prepared.
@@ -83,7 +83,7 @@ def _ready(statuses: Sequence[SubjectStatus], *, due: bool) -> Commands:
 def _failed(statuses: Sequence[SubjectStatus]) -> Commands:
     for one in statuses:
         if one.symbol == "✖":
-            typed = words.arguments(one.subject)
+            typed = arguments(one.subject)
             if one.refused and one.subject.startswith("app/"):
                 return [(f"migrate preflight {typed}", "runs the checks again and shows the fixes"), (f"migrate advance {typed}", "tries again")]
             again, happened = (f"migrate advance {typed}", "tries again"), (f"migrate history {typed}", "shows what happened")

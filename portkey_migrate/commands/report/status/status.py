@@ -12,7 +12,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, NOTE_COLUMN, Block, Column, Command, Line, Rule, Table, Verbatim
 from portkey_migrate.commands.report.status.serving import RollbackEnd
 from portkey_migrate.core import soaks
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model.trials import TrialResult
 from portkey_migrate.core.text import count
 
@@ -99,7 +99,7 @@ class Report(NamedTuple):
         sentences = {"all": f"{waiting_apps(waiting, self.now, self.tz)}: `migrate advance` or `migrate rollback all`."} if waiting else {}
         return sentences | {
             app.subject: f"{app.subject} {words.down_since(app.down_since, self.now or app.down_since, self.tz, app.down_seconds, app.budget)}:"
-            f" `migrate advance {words.arguments(app.subject)}` or `migrate rollback {words.arguments(app.subject)}`."
+            f" `migrate advance {arguments(app.subject)}` or `migrate rollback {arguments(app.subject)}`."
             for app in down
             if app.down_since is not None
         }

@@ -12,6 +12,7 @@ from portkey_migrate.commands.report.status import app_facts, next_commands, ser
 from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackEnd
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus, waiting_apps
 from portkey_migrate.core import soaks
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.effects import LOST_COMPUTER
 from portkey_migrate.core.model.tasks import FINISH_TASK, NOWHERE, method_text, waits_for_talos
 from portkey_migrate.core.text import age, listed
@@ -95,7 +96,7 @@ def _with_trial(status: SubjectStatus, trial: RecordedTrial | None, now: datetim
     if trial is None or not status.prepared:
         return status
     summary = f"its trial of {words.clock(trial.at, now, tz)} {trial.result.summary if trial.result is not None else 'has no result'}"
-    left = f"`migrate rollback {words.arguments(status.subject)}` removes it from Talos" if trial.is_left else ""
+    left = f"`migrate rollback {arguments(status.subject)}` removes it from Talos" if trial.is_left else ""
     facts = [("trial", ". ".join(trial.result.findings))] if trial.result is not None else []
     return status._replace(note="; ".join(filter(None, (status.note, summary, left))), facts=(*status.facts, *facts), trial=trial.result)
 
@@ -321,4 +322,4 @@ def _end_of_k3s(snapshot: Any) -> list[str]:
         return []
     if serving.k3s_is_destroyed(snapshot):
         return ["K3s has ended and its disks are destroyed: nothing can be rolled back to K3s."]
-    return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {words.arguments(last.id)}`."]
+    return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {arguments(last.id)}`."]

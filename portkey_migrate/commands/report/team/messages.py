@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Line
 from portkey_migrate.commands.report.team.user_notices import ComingMove, clock, next_minute
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.plan.times import next_span
 from portkey_migrate.core.text import MINUTE, count
@@ -63,17 +64,15 @@ def question(command: str, since: datetime, tz: tzinfo | None) -> Message:
 
 def parked(subject: str) -> Message:
     name = subject.partition("/")[2]
-    return Message(
-        "question", f"The move of {name} has stopped and needs you", f"To see what has happened: migrate status {words.arguments(subject)}"
-    )
+    return Message("question", f"The move of {name} has stopped and needs you", f"To see what has happened: migrate status {arguments(subject)}")
 
 
 def soak_over(subject: str) -> Message:
-    return Message("soak", f"The soak of {subject.partition('/')[2]} is over", f"To continue: migrate advance {words.arguments(subject)}")
+    return Message("soak", f"The soak of {subject.partition('/')[2]} is over", f"To continue: migrate advance {arguments(subject)}")
 
 
 def problem(subject: str, title: str, text: str) -> Message:
-    return Message("problem", title, _text(text, f"Details: migrate status {words.arguments(subject)}"))
+    return Message("problem", title, _text(text, f"Details: migrate status {arguments(subject)}"))
 
 
 def minutes(seconds: float) -> str:

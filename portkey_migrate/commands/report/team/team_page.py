@@ -17,6 +17,7 @@ from portkey_migrate.commands.report.status.status import Report, SubjectStatus
 from portkey_migrate.commands.report.team import user_notices
 from portkey_migrate.commands.report.team.user_notices import UserNotices
 from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.text import duration
 from portkey_migrate.journal import outages
@@ -53,7 +54,7 @@ class Row(NamedTuple):
     @property
     def text(self) -> str:
         """The row as a sentence, for readers who cannot see it."""
-        return f"{self.subject.replace('/', ' ', 1)}: " + "; ".join(bar.text for bar in self.bars)
+        return f"{arguments(self.subject)}: " + "; ".join(bar.text for bar in self.bars)
 
 
 class Timeline(NamedTuple):

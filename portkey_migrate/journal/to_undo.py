@@ -49,5 +49,9 @@ def leftovers(rows: Iterable[Any]) -> list[str]:
     One sentence for each object, with the command that deletes it if there is one.
     """
     results = [row.result for row in rows if row.result is not None and LEFTOVER in row.result.values]
-    texts = ((result.values.get(LEFTOVER_TEXT, result.message), result.fix) for result in results)
-    return [f"{text}. To delete it with all its contents: `{fix}`" if fix else text for text, fix in texts]
+    sentences = []
+    for result in results:
+        text = result.values.get(LEFTOVER_TEXT, result.message)
+        what = "only what is kept" if LEFTOVER_TEXT in result.values else "it with all its contents"  # such a text ends with a claim that stays
+        sentences.append(f"{text}. To delete {what}: `{result.fix}`" if result.fix else text)
+    return sentences

@@ -20,7 +20,18 @@ from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, RECORDED_ANSWERS, SEND_AGAIN, CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model.results import (
+    ABOUT_THE_DRAIN,
+    FOR_THE_QUESTION,
+    RECORDED_ANSWERS,
+    SEND_AGAIN,
+    CheckResult,
+    block,
+    not_yet,
+    ok,
+    unknown,
+    warn,
+)
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.steps import OnRollback, Retry
 from portkey_migrate.core.text import count, listed, shell_line, shell_word
@@ -143,7 +154,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node, context)]
     values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
     if down := interrupted_apps(context, "source", context.node.name):
-        values[FOR_THE_QUESTION] = f"Requests to {listed(down)} can fail until their Pods run again."
+        values |= {FOR_THE_QUESTION: f"Requests to {listed(down)} can fail until the Pods run again.", ABOUT_THE_DRAIN: True}
     if refused and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
         return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:

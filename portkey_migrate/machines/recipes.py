@@ -59,7 +59,8 @@ def start_talos_iso(node: Node, machine: NodeInventory) -> list[Item]:
     iso = "ISO for arm64" if machine.labels.get("kubernetes.io/arch") == "arm64" else "ISO"
     question = (
         f"Start {node.name} from the Talos {iso}, on a USB stick or over the network.{order} When Talos shows the stage Maintenance, remove the "
-        f"stick. It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server. Does it show both?"
+        f"stick. It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server. "
+        "Does it show that stage and that address?"
     )
     return [Question(question)]
 

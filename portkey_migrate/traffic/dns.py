@@ -22,7 +22,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
@@ -174,7 +174,8 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
         fix = f"change these records in DNS from {address} to an address that stays with K3s, and run the command again"
         return block(f"these names lead to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
     statement = _ending_ports(context, "a machine that stays in K3s")
-    return ok("no name of an app leads to this machine", **values, **({FOR_THE_QUESTION: statement} if statement else {}))
+    values |= {FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True} if statement else {}
+    return ok("no name of an app leads to this machine", **values)
 
 
 def _ending_ports(context: Context, instead: str) -> str:

@@ -21,10 +21,10 @@ PLAN_NAME = "home"
 QUESTION_END = re.compile(r"(\[y/N\]|to\s+confirm:|copies of the journal:|The same again:) ?$")
 
 
-def install_wheel(folder):
+def install_wheel(folder, source=programs.REPOSITORY):
     """Builds the wheel, installs it into a new environment with only its declared libraries, and returns the environment's `bin`."""
     pip, environment = (sys.executable, "-m", "pip", "--disable-pip-version-check"), folder / "environment"
-    run(*pip, "wheel", "--no-deps", "--no-build-isolation", "--no-index", "--wheel-dir", folder, programs.REPOSITORY)
+    run(*pip, "wheel", "--no-deps", "--no-build-isolation", "--no-index", "--wheel-dir", folder, source)
     run(sys.executable, "-m", "venv", "--without-pip", environment)
     Path(sysconfig.get_path("purelib", "venv", {"base": environment}), "libraries.pth").write_text(str(programs.dependencies_folder()))
     run(*pip, "--python", environment / "bin" / "python", "install", "--no-deps", "--no-index", "--no-compile", *folder.glob("*.whl"))

@@ -148,8 +148,9 @@ def test_apps_arrive_as_they_ran(deployed):
 
     second = schedule_a_run(case, first)
     wait_for_run(target, second)
-    for app in APPS:
-        case.migrate(f"rollback app {app} -y")
+    assert "Deployment/budget/budget was changed on Talos" in case.migrate("rollback app budget -y", status=2)
+    case.migrate("rollback app budget -y --confirm home")  # without the new environment of the upgrade
+    case.migrate("rollback app digest -y")
     assert [source.get(cron_job(app))["spec"]["suspend"] for app in APPS] == [False, False]
     assert [source.get(cron_job(app))["status"]["lastScheduleTime"] for app in APPS] == [
         target.get(cron_job(app))["status"]["lastScheduleTime"] for app in APPS

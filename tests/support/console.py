@@ -12,7 +12,7 @@ import pytest
 
 from portkey_migrate.commands.session.commands import Commands
 from portkey_migrate.core.errors import MigrateError, Unreachable
-from portkey_migrate.core.model import Cluster, Plan, Task
+from portkey_migrate.core.model import Cluster, Phase, Plan, Task
 from portkey_migrate.core.model.tasks import Commands as OwnCommands
 from portkey_migrate.core.ports import Attended, CommandResult, Ports
 from portkey_migrate.journal.writer import Journal
@@ -116,6 +116,7 @@ class Console:
         self.machine = Machine(self.clock)
         self.task, self.is_planned, self.stopping = TASK, True, False
         self.other_tasks: list[Task] = []
+        self.phases: tuple[Phase, ...] = ()
         self.events: list[Mapping[str, Any]] = []
         self.clusters: dict[str, Any] = {"target": self.machine}
         kubeconfig = {
@@ -134,7 +135,7 @@ class Console:
         """Returns None if the command was killed."""
         journal = Journal.open(self.state, world=self.world, clock=self.clock, ids=Ids())
         tasks = {task.name: task for task in (*self.other_tasks, self.task)} if self.is_planned else {}
-        plan = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, tasks, (), {}, "h", "/plan")
+        plan = Plan("toy", "UTC", Cluster("k3s"), Cluster("talos"), {}, {}, tasks, self.phases, {}, "h", "/plan")
         unused: Any = None
         ports = Ports(self.clock, unused, type("T", (), {"fetch": None})(), self.machine.run, Ids(), self.operator)
         commands = Commands(ports, self.settings, Path(plan.home), self.state, self.settings.contexts, self.events.append, lambda: self.stopping)

@@ -6,7 +6,7 @@ import io
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from rich.live_render import LiveRender
@@ -16,6 +16,8 @@ from portkey_migrate.commands.cli.closed_pipes import write_to_stderr
 from portkey_migrate.commands.report.drawing.terminal import plain_console, terminal_of
 from portkey_migrate.core.text import duration
 
+#: Returns the current lines, already escaped. Another thread calls it too.
+Source = Callable[[], Sequence[str]]
 _CUT = "..."
 _TICK = 0.1  # seconds
 _MOST = 12  # lines; those that have scrolled off the screen could not be cleared
@@ -28,62 +30,57 @@ class LiveLines:
         self._console = plain_console(file=io.StringIO(), force_terminal=True, color_system=None)
         self._live = LiveRender("")
         self._lines: Sequence[str] = ()
-        self._title, self._silent_since = "", 0.0  # of the line that counts seconds
-        self._counter: threading.Thread | None = None  # noqa: TID251 (see `_count`)
-        self._has_output = threading.Event()
-        self._counts_after_fork = False
+        self._source: Source | None = None  # None: nothing may be drawn, for example during a question
+        self._title, self._silent_since = "", 0.0  # of the line that counts seconds while the source has no lines
+        self._drawing = threading.RLock()
+        self._redrawer: threading.Thread | None = None  # noqa: TID251 (see `resume`)
+        self._is_paused = threading.Event()
 
     @contextmanager
     def busy(self, title: str) -> Iterator[None]:
-        """Counts the seconds of a command until it prints anything, and again whenever `show` gets no lines."""
+        """Keeps the lines current for the time of a command. Until it prints anything, they count its seconds."""
         self._title = title
-        self.show(())
+        self.show()
+        self.resume()
         try:
             yield
         finally:
             self._title = ""
+            self.pause()
             self.clear()
 
-    def show(self, lines: Sequence[str]) -> None:
-        """`lines` are already escaped."""
-        if lines:
-            self._stop_counting()
-            self._draw(lines)
-        elif self._counter is None:
-            self.clear()
-            self._silent_since = _now()
-            self._count()
+    def show(self, source: Source = tuple) -> None:
+        """Draws the lines of `source` until the next output. Without any, it counts the seconds."""
+        with self._drawing:
+            self._source, self._silent_since = source, now()
+            self._redraw()
 
-    def _count(self) -> None:
-        def redraw() -> None:
-            while not self._has_output.wait(_TICK) and self._title:
-                if seconds := int(_now() - self._silent_since):
-                    self._draw([f"◐ {self._title}  {duration(seconds)}"])
+    def resume(self) -> None:
+        def keep_current() -> None:
+            while not self._is_paused.wait(_TICK):
+                self._redraw()
 
         if self._title:
-            self._has_output.clear()
-            counter = threading.Thread(target=redraw, daemon=True)  # noqa: TID251 (it counts the time of the operator, also in the lab)
-            counter.start()
-            self._counter = counter
+            self._is_paused.clear()
+            self._redrawer = threading.Thread(target=keep_current, daemon=True)  # noqa: TID251 (it counts the time of the operator, also in the lab)
+            self._redrawer.start()
 
-    def _stop_counting(self) -> None:
-        if (counter := self._counter) is not None:
-            self._has_output.set()
-            counter.join()
-            self._counter = None
+    def pause(self) -> None:
+        """Ends the thread. A rehearsal forks for each command, and the child would inherit the locks that the thread holds."""
+        if self._redrawer is not None:
+            self._is_paused.set()
+            self._redrawer.join()
+            self._redrawer = None
 
-    def before_fork(self) -> None:
-        """A rehearsal forks for each command, and the child would inherit the locks that the counter holds."""
-        self._counts_after_fork = self._counter is not None
-        self._stop_counting()
-
-    def after_fork(self) -> None:
-        if self._counts_after_fork:
-            self._count()
+    def _redraw(self) -> None:
+        with self._drawing:
+            if (source := self._source) is not None:
+                seconds = int(now() - self._silent_since) if self._title else 0
+                lines = source() or ([f"◐ {self._title}  {duration(seconds)}"] if seconds else ())
+                if lines != self._lines:
+                    self._draw(lines)
 
     def _draw(self, lines: Sequence[str]) -> None:
-        if lines == self._lines:
-            return
         terminal = terminal_of(sys.stderr)
         width = max(terminal.width - 1, len(_CUT) + 1)  # a line that fills the width wraps on some terminals, and could not be cleared
         texts = [Text(terminal._replace(colour=False).print(line)) for line in lines[:_MOST]]
@@ -95,12 +92,13 @@ class LiveLines:
         live = LiveRender(Text("\n").join(texts))
         with self._console.capture() as drawn:
             self._console.print(live)
-        self._replace(live, lines, drawn.get())
+        self._replace(live if lines else LiveRender(""), lines, drawn.get())
 
     def clear(self) -> None:
-        self._stop_counting()
-        if self._lines:
-            self._replace(LiveRender(""), (), "")
+        with self._drawing:
+            self._source = None
+            if self._lines:
+                self._replace(LiveRender(""), (), "")
 
     def _replace(self, live: LiveRender, lines: Sequence[str], drawn: str) -> None:
         """One write, because clearing first would flicker. It follows the drawing, in which a signal handler can have called `keep`."""
@@ -109,8 +107,8 @@ class LiveLines:
 
     def keep(self) -> None:
         """Leaves the lines on the screen, because replacing them would erase the message of a signal handler. The next ones begin at the cursor."""
-        self._live, self._lines, self._title = LiveRender(""), (), ""
+        self._source, self._live, self._lines, self._title = None, LiveRender(""), (), ""
 
 
-def _now() -> float:
+def now() -> float:
     return time.monotonic()  # noqa: TID251 (the clock of the lab is not that of the operator)

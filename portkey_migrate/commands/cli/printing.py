@@ -19,7 +19,7 @@ from portkey_migrate.commands.report.progress.progress import question_page
 _INDENT = 6
 #: What is running now. It may be shown only if `updates_lines()` is true, and all other output clears it.
 LIVE = LiveLines()
-os.register_at_fork(before=LIVE.before_fork, after_in_parent=LIVE.after_fork, after_in_child=LIVE.keep)
+os.register_at_fork(before=LIVE.pause, after_in_parent=LIVE.resume, after_in_child=LIVE.keep)
 
 
 def updates_lines() -> bool:

@@ -11,8 +11,9 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC
+from functools import partial
 
-from portkey_migrate.commands.cli import printing, signals
+from portkey_migrate.commands.cli import live_lines, printing, signals
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import Progress
@@ -27,7 +28,7 @@ class ProgressPrinter:
         from portkey_migrate.commands.report.progress.short_progress import ShortProgress  # it needs the steps, which `status` must not load
 
         tz = UTC if utc else None
-        self._long, self._short = Progress(tz, wide=wide), ShortProgress(tz, terminal_of(sys.stderr).width)
+        self._long, self._short = Progress(tz, wide=wide), ShortProgress(tz, terminal_of(sys.stderr).width, live_lines.now)
         self._is_json, self._is_wide = events == "jsonl", wide
         self._pending: list[str] = []  # a reached state is printed with the next lines, because the last one is the result on stdout
         self._lock = threading.RLock()  # subjects can move in parallel
@@ -45,7 +46,7 @@ class ProgressPrinter:
             if self._is_short:
                 if lines := self._short.lines(event):
                     printing.progress(lines)
-                self._show_live(self._short.live())
+                self._show_live(self._short.live)
             elif not self._is_json:
                 self._show_long(event)
             elif event["event"] != "row":  # it holds an object of the program
@@ -53,20 +54,21 @@ class ProgressPrinter:
 
     def _show_long(self, event: Event) -> None:
         if event["event"] == "wait" and printing.updates_lines():
-            self._show_live(self._long.wait(event))
+            self._show_live(partial(self._long.wait, event))
         elif event["event"] == "state":
             self._pending += self._long.lines(event)
         elif lines := self._long.lines(event):
             self._print_after_pending(lines)
+            self._show_live()
 
     def _print_after_pending(self, lines: Sequence[str]) -> None:
         printing.progress([*self._pending, *lines])
         self._pending = []
 
-    def _show_live(self, lines: Sequence[str]) -> None:
+    def _show_live(self, source: live_lines.Source = tuple) -> None:
         """Not during a question about another subject, because the lines would replace it."""
         if not self._open_questions:
-            printing.LIVE.show(lines)
+            printing.LIVE.show(source)
 
     def asking(self, ask: Callable[[str], str] | None) -> Callable[[str], str] | None:
         """The same prompt. Before a question, it prints the lines that were held back."""
@@ -82,7 +84,7 @@ class ProgressPrinter:
             finally:
                 with self._lock:
                     self._open_questions -= 1
-                    self._show_live(())
+                    self._show_live()
 
         return ask_after_lines
 
@@ -91,7 +93,7 @@ class ProgressPrinter:
         with self._lock:
             if self._is_short:
                 printing.progress(self._short.at_end())
-                self._show_live(())
+                self._show_live()
 
     def finish(self, result: Sequence[str]) -> None:
         """Prints the pending lines, unless they are part of the result on stdout. Must be called before the result is printed."""

@@ -104,7 +104,7 @@ class Verb(click.Command):
         given = {name: ctx.params.pop(name) for name in SharedOptions._fields if name in ctx.params}
         given["home"] = given["home"] or ctx.find_root().params["home"]  # it can stand before the verb: `migrate -C DIR status`
         ctx.params["shared"] = SharedOptions(**given)
-        with printing.busy("" if given.get("events") else self.busy):
+        with printing.busy("" if given.get("events") == "jsonl" else self.busy):
             return super().invoke(ctx)
 
 

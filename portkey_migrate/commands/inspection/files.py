@@ -114,7 +114,7 @@ def _leave_behind(home: Home) -> list[str]:
 
 _WITHOUT_PROXMOX = (
     "# VMs of Proxmox VE? Add `proxmox` to your settings, delete phases/, talos/ and git/, and run `migrate init` again.",
-    "# Other machines: Talos replaces K3s on their disk, unless you add `install-disk: /dev/NAME` with another disk. K3s then stays for a rollback.",
+    "# Other machines: Talos replaces K3s on their disk, unless `install-disk: /dev/disk/by-id/NAME` names another. K3s then stays for a rollback.",
 )
 
 

@@ -113,6 +113,8 @@ class PlanOverview(NamedTuple):
         following = next(iter(self.left), "")
         more = [Command(f"migrate plan {arguments(following)}", "shows its steps, each with its undo", "or:  ")] if following else []
         command = Command("migrate advance", "continues the next phase") if following else Command("migrate status", "names the next command")
+        if len(self.left) == len(self.items) and following:
+            return [*out, Line(), Command("migrate preflight", "runs the checks; changes nothing"), command._replace(label="then:"), *more]
         return [*out, Line(), command, *more]
 
 
@@ -171,7 +173,8 @@ class PlanPreview(NamedTuple):
         from portkey_migrate.commands.report.plan_activities import activities  # it loads all steps, which the list of phases does not need
 
         details = Command(f"migrate plan {arguments(view.subject)} -o wide", "shows each object and its undo", "or:  ")
-        return [*out, Line(), activities(view, self._switchover()), Line(), *self._summary(), details]
+        problems = [Line(problem, prefix="! ") for problem in view.problems]
+        return [*out, Line(), activities(view, self._switchover()), Line(), *problems, *self._summary(), details]
 
     def _switchover(self) -> Rule:
         return Rule(f"---- switchover: from here new writes go to Talos. To roll back: migrate rollback {arguments(self.view.subject)}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from portkey_migrate.commands.report.drawing.pages import Block, Line
+from portkey_migrate.commands.report.drawing.pages import Block, Command, Line
 from portkey_migrate.core.text import count, listed
 
 
@@ -44,4 +44,5 @@ class Faults(NamedTuple):
             names = ", ".join(self.untried_versions)
             out.append(Line(f"newer than any version that `migrate` was tested with: {names}", prefix="· "))
         warnings = f", {count(len(self.warnings), 'warning')}" if self.warnings else ""
-        return [*out, Line(f"plan {self.plan}: {count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ ")]
+        out.append(Line(f"plan {self.plan}: {count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ "))
+        return [*out, Command("migrate plan", "shows the order of the work")]

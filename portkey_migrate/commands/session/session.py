@@ -34,7 +34,7 @@ from portkey_migrate.core.errors import JournalUnusable, Locked, MigrateError, N
 from portkey_migrate.core.events import Event, EventHandler
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Plan
-from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK
+from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK, ROLLING
 from portkey_migrate.core.ports import Clock, Ports
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import formats, hmac_keys, outages, seal, state_files
@@ -162,7 +162,8 @@ class Session:
         served = [app for app in apps if (moves := self.journal.transitions(app.id)) and not outages.is_down(moves)]
         names = {cluster: [app.name for app in served if CLUSTERS[app.serves] == cluster] for cluster in ("K3s", "Talos")}
         lines = (f"{cluster} serves the users of {listed(names[cluster])}." for cluster in names if names[cluster])
-        return replace(outcome, lines=(*outcome.lines, *lines))
+        again = [f"To move it again: migrate advance {arguments(id_)}"] if outcome.next and self.plan.strategy_of(id_) == ROLLING else []
+        return replace(outcome, lines=(*outcome.lines, *lines, *again))
 
     def adopt(self, id_: str) -> Outcome:
         """Records that the operator has moved an app, and then gives it the fence and the relays of a moved one."""

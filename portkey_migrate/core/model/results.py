@@ -6,12 +6,17 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, Fixes
 from portkey_migrate.core.model import Ref
-from portkey_migrate.core.text import visible
+from portkey_migrate.core.text import listed, visible
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
 FOR_THE_QUESTION = "for_the_question"
+#: A value of a result: that sentence is left out of the question about the disk, which comes after the machine has left K3s.
+ABOUT_THE_DRAIN = "about_the_drain"
+#: A value of a result whose message does not name its machine. `worst_of` names all machines with the same message at once.
+ON_MACHINE = "on_machine"
 #: A value of a result: how an app answers at each place (`core/model/answers.py`).
 RECORDED_ANSWERS = "answers"
 #: A value of a result that blocks a step: its work was lost, for example with a Pod, and the engine may send its change again.
@@ -94,8 +99,11 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     """The most severe result, with the messages and the fixes of all that are as severe. `none`: if there are no results."""
     ranked = sorted(results, key=lambda result: ("block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
     worst = [result for result in ranked if result.verdict == ranked[0].verdict]
-    messages, fixes = dict.fromkeys(result.message for result in worst), dict.fromkeys(result.fixes for result in worst)
-    return worst[0].changed(message="; ".join(messages), fix=[line for lines in fixes for line in lines])
+    machines = grouped((result.message, result.values.get(ON_MACHINE, "")) for result in worst)
+    messages = (f"{listed(names, len(names))}: {message}" if all(names) else message for message, names in machines.items())
+    fixes = dict.fromkeys(result.fixes for result in worst)
+    values = {key: value for key, value in worst[0].values.items() if key != ON_MACHINE}
+    return worst[0].changed(message="; ".join(messages), values=values, fix=[line for lines in fixes for line in lines])
 
 
 def _lines(fix: Fixes) -> tuple[Fix, ...]:

@@ -10,7 +10,7 @@ from ipaddress import ip_interface
 from typing import NamedTuple
 
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
 from portkey_migrate.core.text import count
 
@@ -107,7 +107,7 @@ def _etcd_outlives_a_member(plan: Plan) -> Iterator[Found]:
             for side, left in (("source", k3s if k3s != servers else set()), ("target", talos)):
                 if left and len(left) < _SURVIVES_ONE_LOSS:
                     members = f"{count(len(left), 'member')} ({', '.join(sorted(left))})"
-                    message = f"after {phase.name}, etcd of the {side} has {members} and does not survive the loss of a member"
+                    message = f"after {phase.name}, etcd of {CLUSTERS[side]} has {members}, so its API is down while one of these is off"
                     yield nodes[-1].where, phase.name, message
 
 

@@ -121,7 +121,8 @@ def k3s_server_is_back(context: Context) -> CheckResult:
 def etcd_snapshot_is_fresh(context: Context) -> CheckResult:
     """A complete copy of a snapshot of K3s' etcd, at most 24 hours old, is on the operator's machine."""
     if not _members(context):
-        return warn("K3s has no etcd: back up /var/lib/rancher/k3s/server/db and its token yourself", cluster="source")
+        advice = "On its server, back up `db` and `token` in /var/lib/rancher/k3s/server"
+        return warn(f"K3s has no etcd, so `migrate` saves no copy of its database. {advice}", cluster="source")
     copies = [one for one in context.list("hosts", "SnapshotCopy") if one["intact"]]
     values: dict[str, Any] = {"threshold": "24 h", "cluster": "source"}
     again = Fix(to_copy="migrate advance task k3s-etcd-snapshot")

@@ -21,7 +21,7 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
@@ -37,7 +37,7 @@ from portkey_migrate.systems.talos.private_folder import private_copy_command
 
 _CASES = "test_talos_installation.py"
 _NAME_A_TIME_SERVER = file_lines(
-    "# add to a file of the node's `patches`:", "apiVersion: v1alpha1", "kind: TimeSyncConfig", "ntp: {servers: [ADDRESS]}"
+    "# in a file that `target.machines.patches` lists:", "apiVersion: v1alpha1", "kind: TimeSyncConfig", "ntp: {servers: [ADDRESS]}"
 )
 
 
@@ -137,7 +137,8 @@ def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
         fix = Fix("add to phases/migration.yaml", "machines: {gateway: ADDRESS}")
         yield block(f"{node.name} has no default route, and the plan has no gateway", fix)
     if not node.vm and not card.leased:
-        yield warn(f"{node.name} has a fixed address, and the Talos ISO asks DHCP for one", f"reserve {address} for {card.mac} in your DHCP server")
+        fix = Fix(f"reserve {address} for {card.mac} in your DHCP server")
+        yield warn("K3s has a fixed address, but the Talos ISO asks DHCP for one", fix, **{ON_MACHINE: node.name})
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
 
 
@@ -151,7 +152,7 @@ def _time_servers(context: Context, node: Node, hardware: Hardware) -> Iterator[
         yield block(f"{node.name} gets the time only from {servers}, which ends with K3s", _NAME_A_TIME_SERVER)
     elif not servers or not hardware.is_synchronized:
         asked = ", ".join([*hardware.time_servers, "time.cloudflare.com"])
-        yield warn(f"no time server is known to answer {node.name}, and Talos needs one. It will ask {asked}", _NAME_A_TIME_SERVER)
+        yield warn(f"no time server is known to answer, and Talos needs one. It will ask {asked}", _NAME_A_TIME_SERVER, **{ON_MACHINE: node.name})
     else:
         yield ok(f"{node.name} keeps the time servers {servers}")
 

@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnkn
 from portkey_migrate.core.events import Event, EventHandler
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Inventory
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal import outages
@@ -87,6 +87,8 @@ class MoveHooks(Hooks):
             return []
         journal = self.subjects.journal
         results = [*(record.result for record in journal.entry_checks(self.subject.id)), *(row.result for row in journal.rows(self.transition.id))]
+        if self.transition.reaches == "detached":
+            results = [result for result in results if result and ABOUT_THE_DRAIN not in result.values]
         return list(dict.fromkeys(str(result.values[FOR_THE_QUESTION]) for result in results if result and FOR_THE_QUESTION in result.values))
 
     def seconds_until_rollback(self) -> float | None:

@@ -225,10 +225,10 @@ class Phases:
         return [command for item in todo if isinstance(entry := self.plan.entry(item.subject), Task) for command in entry.commands.of(entry.name)]
 
     def _commands_ahead(self, phase: Phase) -> list[OwnCommand]:
-        """All that the rest of the phase would ask about. The download of a chart asks about its installation."""
+        """All that the rest of the phase would ask about. The download of a chart asks about the whole task that installs it."""
         left = [item for group in phase.items for item in items_to_go(group, self.subjects.reached)]
         charts = (chart for item in left if isinstance(entry := self.plan.entry(item.subject), Task) for chart in downloads(entry))
-        return [*self._own_commands(left), *(command for chart in charts for command in chart.commands())]
+        return self._own_commands([*left, *(PhaseItem(f"task/{chart.task}", "done") for chart in charts)])
 
     def _in_parallel(self, todo: Sequence[PhaseItem]) -> list[Outcome]:
         if len(todo) == 1:

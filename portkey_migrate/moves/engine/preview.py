@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.errors import MigrateError, NotServed, Unreachable
 from portkey_migrate.core.items import Check, Confirm, Item, Question
 from portkey_migrate.core.model import Change, products, split_path
 from portkey_migrate.core.steps import OnRollback, Step
@@ -40,6 +40,7 @@ class PlanView:
     plan_hash: str
     words: dict[str, str]
     items: tuple[Item, ...] = ()  # one for each line
+    problems: tuple[str, ...] = ()  # why the objects of some steps could not be read
 
 
 class _StepPreview(NamedTuple):
@@ -47,6 +48,7 @@ class _StepPreview(NamedTuple):
     object: str
     change: str
     undo: str
+    was_read: bool = True  # False: its cluster has not answered, and `change` says why
 
 
 def preview(subjects: Subjects, id_: str) -> PlanView:
@@ -57,13 +59,15 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     context.key = "pm-next"
     lines: list[Line] = []
     items: list[Item] = []
+    problems: list[str] = []
     down = False
-    for state, items in method.forward(entry, context.subject_inventory).items():
-        for item in with_stand_ins(items, context) if not life.reached(subject.state, state) else ():
+    for state, recipe in method.forward(entry, context.subject_inventory).items():
+        for item in with_stand_ins(recipe, context) if not life.reached(subject.state, state) else ():
             items.append(item)
             n = len(items)
             if isinstance(item, Step):
                 step = _step(item, context)
+                problems += [] if step.was_read or step.change in problems else [step.change]
                 undo = {OnRollback.STAYS: "stays", OnRollback.IMPOSSIBLE: "stays", OnRollback.NOTHING: "-"}.get(item.on_rollback, step.undo)
                 lines.append(Line(n, state, item.name, step.sign, step.object, step.change, undo, down, item.switchover))
                 down = down and not item.switchover
@@ -79,7 +83,7 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     words = dict(method.words)
     if context.inventory is not None:
         words["products"] = products(context.inventory.platforms)
-    return PlanView(id_, method.name, subject.state, tuple(lines), outage, subjects.plan.hash, words, tuple(items))
+    return PlanView(id_, method.name, subject.state, tuple(lines), outage, subjects.plan.hash, words, tuple(items), tuple(problems))
 
 
 def _step(step: Step, context: Any) -> _StepPreview:
@@ -93,7 +97,7 @@ def _step(step: Step, context: Any) -> _StepPreview:
         observed = context.get(ref)
         desired = step.desired(observed, context)
     except MigrateError as error:
-        return _StepPreview("~", str(ref or ""), error.what, "restores the recorded values")
+        return _StepPreview("~", str(ref or ""), error.what, "restores the recorded values", was_read=not isinstance(error, (NotServed, Unreachable)))
     before = None if observed.object is None else observed.fields(list(desired or {}))
     change = Change(ref, before, desired)
     if change.is_noop or desired == {}:

@@ -49,9 +49,8 @@ def confirm_commands(
         return
     say({"event": "commands", "commands": [f"{own.task}, {own.purpose}: {shell_line(own.words)}" for own in new.values()]})
     digest_of_all, tasks = _digest_of_all(new), listed([*dict.fromkeys(own.task for own in new.values())])
-    answer = operator.answer(
-        f"The plan runs these commands for {tasks}. You have not confirmed them yet. May they run on this machine?", digest_of_all
-    )
+    meaning = "When a task has its turn, `run` does its work, `done` checks it, and `undo` is for a rollback"
+    answer = operator.answer(f"The plan has these commands for {tasks}. {meaning}. May they run on this computer?", digest_of_all)
     if answer is None:
         hint = f"migrate {command} --confirm {digest_of_all}"
         raise Usage(f"the commands of {tasks} are not confirmed, and there is no terminal to ask on", hint=hint)

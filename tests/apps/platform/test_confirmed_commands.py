@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -10,6 +11,7 @@ import pytest
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.session.prompts import Options, Prompter
 from portkey_migrate.core.errors import NoTarget, Refused, Usage
+from portkey_migrate.core.model import Phase, PhaseItem
 from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.phases import Phases
 from portkey_migrate.moves.engine.transitions import Outcome
@@ -102,3 +104,34 @@ def test_commands_for_talos_are_refused_before_the_question_while_that_has_no_co
     monkeypatch.setattr(questions, "confirm_commands", lambda *_: pytest.fail("the operator was asked"))
     with pytest.raises(NoTarget):
         phases._begin_items(SimpleNamespace(id="phase/first"), [])
+
+
+@pytest.fixture
+def advance_phase(real):
+    """Advances a phase with two tasks, one after the other, as an operator with these options."""
+    real.other_tasks = [replace(real.task, name="install-more")]
+    real.phases = (Phase("platform", "", tuple((PhaseItem(f"task/{name}", "done"),) for name in ("install-cilium", "install-more"))),)
+
+    def advance(**options):
+        real.operator = Prompter(Options(**options), None)
+        return real.run(lambda transitions: Phases(transitions).advance())
+
+    return advance
+
+
+def test_phase_shows_all_its_commands_and_asks_once(real, advance_phase):
+    asked = []
+    assert advance_phase(prompt=lambda question: asked.append(question) or "y").state == "closed"
+    (shown,) = (event["commands"] for event in real.events if event["event"] == "commands")
+    assert (len(asked), {line.partition(",")[0] for line in shown}) == (1, {"install-cilium", "install-more"})
+
+
+def test_one_digest_confirms_a_whole_phase(advance_phase):
+    assert advance_phase(confirm=advance_phase().hint.rpartition(" ")[2]).state == "closed"
+
+
+def test_digest_of_the_first_task_confirms_only_that_task(real, advance_phase):
+    """Scripts that were written for earlier releases have such digests."""
+    refused = advance_phase(confirm=real.advance().hint.rpartition(" ")[2])
+    assert real.machine.installed
+    assert refused.what.startswith("the commands of install-more are not confirmed")

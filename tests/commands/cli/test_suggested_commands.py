@@ -176,3 +176,11 @@ def test_suggested_command_is_valid(position: str, text: str) -> None:
             parse(command)
         else:
             assert command.startswith(OTHER_PROGRAMS)
+
+
+def test_commands_spell_a_subject_without_a_slash() -> None:
+    """An id has the slash, so it gets into a command through `hints.arguments`."""
+    with_slash = re.compile(r"\bmigrate \{?\w+\}? (?:(?:app|node|task|phase)/|\{[\w.\[\]]*(?:subject|\bid_?|\bapp|\btask)\})")
+    assert with_slash.search('f"migrate advance {subject.id}"')
+    texts = [*((str(file), file.read_text(encoding="utf-8")) for file in CODE.rglob("*.py")), *_commands_in_docs()]
+    assert [(place, found[0]) for place, text in texts if (found := with_slash.search(text))] == []

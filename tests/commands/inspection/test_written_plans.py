@@ -87,7 +87,7 @@ def test_workloads_that_are_off_and_daemon_sets_are_in_the_plan(home_of: HomeOf,
     radio = workload("DaemonSet/default/radio", pods={"volumes": [{"name": "a", "hostPath": {"path": "/srv/radio"}}]})
     objects["DaemonSet"] = [*objects.get("DaemonSet", ()), radio]
     folder = write(replace(attic, source=Contents(objects)), tmp_path)
-    with pytest.raises(PlanInvalid, match="the plan has 1 fault"):
+    with pytest.raises(PlanInvalid, match="the plan has 1 value for you to decide"):
         load(folder)
     answer(folder)
     apps = load(folder).apps

@@ -34,8 +34,8 @@ from tests.support.speedtest import APP, INVENTORY, Clusters, clusters, make_obj
 __all__ = ["clusters"]
 
 
-@pytest.mark.parametrize("width", [80, 120])
-def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> None:
+@pytest.mark.parametrize(("width", "output"), [(80, "table"), (120, "wide")])
+def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int, output: str) -> None:
     """From there on, new writes go to Talos. The engine computes the lines from the recipe of a prepared app."""
     method = methods.METHODS[APP.method]
     clusters.inventory = replace(INVENTORY, platforms={side: {"gitops": "argocd", "ingress": "ingress-nginx"} for side in ("source", "target")})
@@ -52,7 +52,8 @@ def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int) -> Non
         journal=SimpleNamespace(transitions=lambda _: []),
         plan=SimpleNamespace(hash="0" * 64, connection_wait=30.0),
     )
-    check_golden(f"plan-{width}.txt", formats.render(PlanPreview(preview(subjects, "app/speedtest")), "table", Terminal(width)))
+    page = PlanPreview(preview(subjects, "app/speedtest"))
+    check_golden(f"plan-{width}.txt", formats.render(page, output, Terminal(width)))
 
 
 def _record(check: str, verdict: Any, why: str, fix: str = "") -> CheckRecord:

@@ -46,7 +46,7 @@ def test_rollback_before_the_downtime_does_not_report_that_of_an_earlier_move(sn
     context = failure_context(snapshots["handover-came-home"](), now)
     later = replace(context.transition, id=99, begun=now, ended=now, down_from=None, down_to=None)
     error = RolledBack("app/vaultwarden", move=context._replace(transition=later, transitions=(*context.transitions, later)))
-    assert failures.document(error)["what"] == "app/vaultwarden was rolled back."
+    assert failures.document(error)["what"] == "vaultwarden could not move. It was rolled back."
 
 
 @pytest.mark.parametrize("width", [80, 0])
@@ -58,9 +58,7 @@ def test_automatic_rollback_reports_first_where_the_app_runs(snapshots: Any, now
         move=failure_context(snapshots["handover-came-home"](), now),
     )
     text = failures.screen(error, Terminal(width), tz=UTC)
-    message = (
-        "app/vaultwarden was rolled back to K3s and answers (200 at 13:57:58). Only K3s has the volume open. Was down 2m 31s (limit 3m). Up again."
-    )
+    message = "It was rolled back to K3s and answers (200 at 13:57:58). Only K3s has the volume open. It was down for 2m 31s (limit 3m)."
     assert message in " ".join(text.split())
     check_golden(f"rolled-back-automatically-{width or 'piped'}.txt", text)
     assert failures.document(error)["what"].startswith("app/vaultwarden was rolled back to K3s and answers (200 at 13:57:58).")
@@ -197,10 +195,7 @@ AS_FOUND = [
 def test_preflight_of_all_apps_begins_with_problems_of_the_data(width: int) -> None:
     """Failed checks are grouped by their fixes."""
     page = Preflight("every app", AS_FOUND)
-    assert preflight.summary_of_causes(AS_FOUND) == [
-        "vaultwarden: restic keeps only 1 snapshot, at least 3 are required; the ReplicationSource has no retain",
-        "6 checks failed for 3 reasons. Fixes: 1 with a migrate command, 2 with a commit. Nothing was changed.",
-    ]
+    assert preflight.summary_of_causes(AS_FOUND) == ["6 checks failed for 3 reasons. Fixes: 1 with a migrate command, 2 with a commit."]
     check_golden(f"preflight-every-app-{width}.txt", formats.render(page, "table", Terminal(width)))
 
 

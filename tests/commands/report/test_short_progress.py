@@ -109,7 +109,7 @@ def test_copy_has_a_bar_and_its_figures():
     assert progress.live() == [f"◐ vaultwarden  Copy the volumes                 5s  {'█' * 5}{'░' * 15} 25%", f"    {why}"]
 
 
-@pytest.mark.parametrize(("answer", "text"), [("block", "Undoing the steps before the question"), ("ok", "Automatic rollback. Reason: any")])
+@pytest.mark.parametrize(("answer", "text"), [("block", "Undoing the steps before the question"), ("ok", "Rolling back automatically")])
 def test_answer_no_is_not_shown_as_a_failure(answer, text):
     progress = ShortProgress(UTC, 80)
     row(progress, Confirm("Stop it?"), verdict=answer)
@@ -160,7 +160,7 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
     reached = [("task/a", "done"), ("node/n", "installed"), ("task/b", "done"), ("node/n", "joined")]
     lines = [*(StateLine(*pair) for pair in reached), "Next: migrate advance"]
     shown = formats.render(OutcomePage("advance", "", "", 0, lines, is_short=True), "table", Terminal(80))
-    assert shown.splitlines() == ["node/n is installed", "2 tasks are done: a and b", "node/n is joined", "Next: migrate advance"]
+    assert shown.splitlines() == ["2 tasks are done: a and b.", "n is now a node of Talos (state: joined).", "Next: migrate advance"]
 
 
 @pytest.mark.parametrize(
@@ -175,3 +175,11 @@ def test_end_of_a_downtime_says_what_new_connections_felt(seconds, wait, said):
     lines = ShortProgress(UTC).lines({"event": "up", "subject": APP, "for": seconds, "wait": wait})
     assert [line.partition("  ")[2] for line in lines] == said
     assert max(map(len, lines)) <= 80
+
+
+def test_times_go_on_between_two_events():
+    times = [0.0]
+    progress, [stop] = ShortProgress(UTC, 80, lambda: times[-1]), scale("source", make_inventory("vaultwarden"), up=False)
+    progress.lines({"event": "row", "subject": APP, "item": stop, "since": None, "down": 14, "budget": 180})
+    times.append(20.0)
+    assert [" ".join(line.split()) for line in progress.live()] == ["◐ vaultwarden Stop on K3s 20s", "▌ vaultwarden down for 34s (limit 3m)"]

@@ -30,6 +30,7 @@ from portkey_migrate.commands.report.rollback_runbooks import RollbackRunbooks
 from portkey_migrate.commands.report.status import status_page
 from portkey_migrate.commands.report.status.history import History
 from portkey_migrate.core.errors import Blocked, Holder, Locked, NeedsOperator, PlanInvalid
+from portkey_migrate.core.items import Question
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.journal.read import HistoryEntry, Move
 from portkey_migrate.journal.rows import CheckRecord
@@ -96,7 +97,10 @@ def _planned(text: str) -> PlanPreview:
     view = SimpleNamespace(
         subject="app/a", method="handover", state="started", lines=rows, outage=3.0, plan_hash="00", words={"back": "lossless", "moves": "it"}
     )
-    return PlanPreview(*append_to_texts([view, "real"], text))
+    view.problems = ["the cluster does not answer"]
+    view, world = append_to_texts([view, "real"], text)
+    view.items = [Question("Continue?")] * len(rows)
+    return PlanPreview(view, world)
 
 
 def _rehearsal(text: str) -> Rehearsal:

@@ -122,7 +122,7 @@ def test_question_shows_context_server_and_version_of_both_clusters(workspace: W
         " New cluster: talos-home, https://talos:6443 (Talos v1.12.0, Kubernetes v1.35.0)."
     )
     assert workspace.operator.questions == [(question, "portkey")]
-    assert workspace.messages == [question.replace("First run.", "The clusters are pinned.")]
+    assert workspace.messages == ["The clusters are pinned. To see them again: migrate pin"]
     pin = workspace.journal.pins()["source"]
     assert (pin.uid, pin.ca_sha256, pin.context, pin.server, pin.version, pin.verified) == (
         "k3s", "c1", "k3s-home", "https://k3s:6443", "K3s v1.33.1", True

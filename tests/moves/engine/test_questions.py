@@ -171,7 +171,7 @@ def test_rollback_question_shows_writes_since_the_switchover() -> None:
     assert question == (
         "vaultwarden stops on Talos and starts on K3s. Expected downtime: about 1m (estimate). "
         "Written since the switchover (Tue 2026-11-24 14:06 UTC): at most about 812 KiB. The rollback keeps these writes (same volume). "
-        "Checked now: 2 nodes take Pods, 6 objects stand. No other app goes back with it. Roll back to K3s?"
+        "K3s can take it back: 2 nodes take Pods, 6 objects stand. No other app goes back with it. Roll back to K3s?"
     )
 
 

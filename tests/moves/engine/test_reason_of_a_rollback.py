@@ -1,6 +1,8 @@
-"""A rollback can take long, and can ask the operator to restart a machine. So the screen says first why it has begun."""
+"""A rollback can take long, and can ask the operator to restart a machine. So the screen says before that why it has begun."""
 
 from portkey_migrate.commands.report.progress.progress import Progress
+from portkey_migrate.commands.report.progress.short_progress import ShortProgress
+from portkey_migrate.core.items import Question
 from portkey_migrate.moves.engine.transitions import Transitions
 from tests.support.toy_moves import ConfirmingOperator
 
@@ -11,16 +13,15 @@ def run_and_show(harness, command):
     return lines
 
 
-def test_automatic_rollback_begins_with_its_reason(harness, monkeypatch):
+def test_automatic_rollback_follows_its_reason_which_is_given_once(harness, monkeypatch):
     run_and_show(harness, lambda transitions: transitions.advance("app/x", "prepared"))
     monkeypatch.setattr(ConfirmingOperator, "confirm", lambda *_: False)
     lines = run_and_show(harness, lambda transitions: transitions.advance("app/x", "routed"))
     [begin] = (number for number, line in enumerate(lines) if line.endswith("(rollback)"))
-    assert lines[begin + 1] == "  Reason: confirm: the answer was no"
+    assert [number for number, line in enumerate(lines) if "the answer was no" in line] == [begin - 1]
 
 
-def test_requested_rollback_names_no_reason(harness):
-    run_and_show(harness, lambda transitions: transitions.advance("app/x", "prepared"))
-    lines = run_and_show(harness, lambda transitions: transitions.rollback("app/x", "planned"))
-    assert lines[0].endswith("(rollback)")
-    assert not [line for line in lines if "Reason" in line]
+def test_terminal_shows_the_reason_early_only_if_the_rollback_asks_for_help():
+    progress, row = ShortProgress(), {"event": "row", "subject": "node/barn", "item": Question("Does it run?"), "direction": "back"}
+    assert progress.lines({"event": "begin", "subject": "node/barn", "automatic": True, "why": "no disk"}) == ["! barn  Rolling back automatically"]
+    assert [progress.lines(row), progress.lines(row)] == [["! barn  What has failed: no disk"], []]

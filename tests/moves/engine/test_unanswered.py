@@ -42,7 +42,7 @@ def test_answer_no_suggests_the_same_command_and_no_check(harness: Harness, monk
     refused = harness.run(advance("routed"))
     assert isinstance(refused, Refused)
     subject = refused.hint.removeprefix("migrate advance ")
-    assert refused.what == f"{subject}: the answer was no"
+    assert refused.what == f"{subject.replace(' ', '/')}: the answer was no"
 
 
 def test_question_during_an_outage_is_refused_before_the_outage(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:

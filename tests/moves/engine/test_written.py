@@ -96,13 +96,18 @@ def test_rows_are_compared_with_the_count_before_the_stop() -> None:
 @pytest.mark.parametrize(
     ("systems", "inventory", "options", "message"),
     [
-        (Systems(None, None), FOUND, {}, "not measured: volumes (changed: timed out)"),
-        (Systems(5, None), FOUND, {"snapshot": False}, "not measured: volumes (no snapshot)"),
-        (Systems(5, None), WITH_DATABASE, {}, "at most about 5 B; not measured: database rows (not counted before the move)"),
-        (Systems(5, None), WITH_DATABASE, {"counted": {"a": 1}}, "at most about 5 B; not measured: database rows (rows: timed out)"),
-        (Systems(5, None), replace(FOUND, shares=("192.0.2.1:/photos",)), {}, "at most about 5 B; not measured: files on NFS"),
-        (Systems(5, None), replace(FOUND, volumes=(), shares=("192.0.2.1:/photos",)), {}, "not measured: files on NFS"),
-        (Systems(5, None), replace(FOUND, volumes=(replace(FOUND.volumes[0], image="", way="copy"),)), {}, "not measured: files on copied volumes"),
+        (Systems(None, None), FOUND, {}, "not measured for volumes (changed: timed out)"),
+        (Systems(5, None), FOUND, {"snapshot": False}, "not measured for volumes (no snapshot)"),
+        (Systems(5, None), WITH_DATABASE, {}, "at most about 5 B; not measured for database rows (not counted before the move)"),
+        (Systems(5, None), WITH_DATABASE, {"counted": {"a": 1}}, "at most about 5 B; not measured for database rows (rows: timed out)"),
+        (Systems(5, None), replace(FOUND, shares=("192.0.2.1:/photos",)), {}, "at most about 5 B; not measured for files on NFS"),
+        (Systems(5, None), replace(FOUND, volumes=(), shares=("192.0.2.1:/photos",)), {}, "not measured for files on NFS"),
+        (
+            Systems(5, None),
+            replace(FOUND, volumes=(replace(FOUND.volumes[0], image="", way="copy"),)),
+            {},
+            "not measured for files on copied volumes",
+        ),
     ],
 )
 def test_what_cannot_be_measured_is_named(systems: Systems, inventory: AppInventory, options: Any, message: str) -> None:
@@ -116,7 +121,7 @@ def test_database_without_a_ready_pod_is_not_measured() -> None:
         WITH_DATABASE, members=(Member("Deployment", "other", 1, "photos"),), databases=(Database("photos", "other", "db", "postgres"),)
     )
     result = measure(Systems(5, {"a": 1}), without_pods, counted={"a": 1})
-    assert result.message == "at most about 5 B; not measured: database rows (no Pod of other is ready on the target)"
+    assert result.message == "at most about 5 B; not measured for database rows (no Pod of other is ready on the target)"
 
 
 @pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (1023, "1023 B"), (831_488, "812 KiB"), (3 * 1024**3, "3 GiB")])

@@ -110,7 +110,7 @@ def test_missing_argo_cd_is_reported_by_each_command(environment: Any) -> None:
     results = run_migrate(home, "app/speedtest", "preflight", "plan", "advance")
     assert {verb: result.returncode for verb, result in results.items()} == {"preflight": 3, "plan": 0, "advance": 3}, results
     for side in ("source", "target"):
-        assert f"the {side} has no API for {ARGO_CD}" in results["preflight"].stdout
+        assert f"the {side} has no API for {ARGO_CD}" in " ".join(results["preflight"].stdout.split())
         assert f"the {side} has no API for applications.argoproj.io" in results["plan"].stdout  # the rest is on another line
         assert f"install Argo CD on the {side}" in results["preflight"].stdout
     assert f"the source has no API for {ARGO_CD}" in results["advance"].stderr

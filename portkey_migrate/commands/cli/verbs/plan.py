@@ -18,9 +18,9 @@ SOMETHING_TO_DO = 2
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
 def command(subject: tuple[str, ...], detailed_exitcode: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
-    """Shows the phases in their order, or every step of one subject with its undo.
+    """Shows the phases in their order, or the steps of one subject with their undo.
 
-    It takes no lock and changes nothing.
+    `-o wide` lists each object that a step changes. It takes no lock and changes nothing.
     """
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     return show(shared, wanted, detailed=detailed_exitcode)

@@ -123,5 +123,5 @@ def _ask_passphrase(is_new: bool) -> str:  # noqa: FBT001 (the signature of `Ask
             raise Usage("the two passphrases differ", hint="migrate state backup")
     except EOFError:
         raise Usage("no passphrase was typed", hint="migrate state --help") from None
-    printing.LIVE.show(())
+    printing.LIVE.show()
     return passphrase

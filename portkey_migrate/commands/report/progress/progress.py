@@ -166,7 +166,7 @@ class Progress:
 
     def _on_commands(self, event: events.NewCommands) -> list[str]:
         """New commands of the plan. They are shown completely, because the operator confirms each of them."""
-        return ["  New commands in the plan:", *(f"    {complete(line)}" for line in event["commands"])]
+        return ["  Commands of the plan that you have not confirmed yet:", *(f"    {complete(line)}" for line in event["commands"])]
 
     def _on_output(self, event: events.FailedProgram) -> list[str]:
         """The last lines of a command that has failed."""

@@ -62,6 +62,6 @@ def _way_back(apps: Sequence[StateLine]) -> Iterator[str]:
     if "" in by_rollback:
         yield "To see whether there is a way back: migrate status"
         return
-    for rollback, alike in by_rollback.items():
+    for rollback, alike in by_rollback.items() if apps[0].state == "committed" else ():  # the question before a move has just said it
         yield f"A rollback of {_names(alike)} {rollback}." if len(by_rollback) > 1 else f"A rollback {rollback}."
     yield f"To go back to K3s: migrate rollback app {_names(apps) if len(apps) == 1 else 'NAME'}"

@@ -5,7 +5,7 @@ Each line names its subject, so that subjects can move in parallel. `progress.py
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, tzinfo
 from typing import Any, cast
@@ -37,21 +37,24 @@ class _Subject:
     is_running: bool = False
     asks: bool = False
     was_declined: bool = False  # the operator has said no to the latest question
+    reason: str = ""  # of an automatic rollback. An operator whom it asks for help has to know that before its end
     changes: bool = False  # the row is a step
     wait: Mapping[str, Any] = field(default_factory=dict)  # the latest event of the row's wait
     passed: int = 0  # checks before its first line
     titles: set[str] = field(default_factory=set)  # that have a line, in this direction
     has_line: bool = False
     is_going_back: bool = False
-    down: str = ""
+    heard_at: float = 0.0  # by the clock of the screen: when its latest event came
+    down: float | None = None  # seconds so far
     limit: float = 0.0
 
 
 class ShortProgress:
     """Turns the events of the engine into lines that stay, and lines that are replaced."""
 
-    def __init__(self, tz: tzinfo | None = None, width: int = 80) -> None:
-        self._tz, self._width = tz, width
+    def __init__(self, tz: tzinfo | None = None, width: int = 80, clock: Callable[[], float] = float) -> None:
+        """`clock` lets the times go on between two events, which can be half a minute apart."""
+        self._tz, self._width, self._clock = tz, width, clock
         self._subjects: dict[str, _Subject] = {}
         self._notes = Progress(tz)  # for the events that are the same in both forms, without its headings
         self._warned: dict[str, list[str]] = {}  # by message: the subjects that it is about
@@ -66,13 +69,14 @@ class ShortProgress:
         subject = self._subjects.setdefault(event["subject"], _Subject(event["subject"].removeprefix(TASK_PREFIX).rpartition("/")[2]))
         if "since" in event:
             subject.limit = float(event.get("budget") or 0.0)
-            subject.down = words.outage(float(event.get("down") or 0.0), subject.limit)
+            subject.down = float(event.get("down") or 0.0)
+        subject.heard_at = self._clock()
         lines: list[str] = say(subject, event)
         return lines
 
     def live(self) -> list[str]:
         """What is running now, and for how long users have been down."""
-        return [line for subject in self._subjects.values() if subject.is_running for line in self._running(subject)]
+        return [line for subject in [*self._subjects.values()] if subject.is_running for line in self._running(subject)]
 
     def before_question(self) -> list[str]:
         """The lines that were held back, because the operator decides by them."""
@@ -93,6 +97,7 @@ class ShortProgress:
             return lines
         if subject.was_declined:
             return [*lines, f"· {subject.name}  Undoing the steps before the question"]
+        subject.reason = event["why"]
         return [*lines, f"! {subject.name}  Rolling back automatically"]  # the error at the end says why
 
     def _on_resumed(self, subject: _Subject, event: events.Resumed) -> list[str]:
@@ -106,6 +111,8 @@ class ShortProgress:
             activity = Activity()  # it checks again what has a line already
         subject.asks, subject.changes = isinstance(item, (Confirm, Question)), not isinstance(item, Check)
         lines = self._finished(subject) if subject.asks or (subject.title and activity.title not in ("", subject.title)) else []
+        if subject.asks and subject.reason:
+            lines, subject.reason = [*lines, f"! {subject.name}  What has failed: {subject.reason}"], ""
         subject.title = shown(activity.title) or subject.title
         subject.row, subject.wait, subject.is_running = activity, {}, not subject.asks
         return [*lines, *(self._passed(subject) if activity.title else [])]
@@ -147,7 +154,7 @@ class ShortProgress:
         return [*self._before_this_row(subject), f"▌ {subject.name}  {when}"]
 
     def _on_up(self, subject: _Subject, event: events.Up) -> list[str]:
-        subject.down = ""
+        subject.down = None
         seconds, wait = float(event["for"]), event.get("wait")
         lines = [f"is up again after {words.outage(seconds, subject.limit)}"]
         if wait and seconds > wait:
@@ -198,13 +205,14 @@ class ShortProgress:
         return f"{line}  {', '.join(clauses)}".rstrip()
 
     def _running(self, subject: _Subject) -> list[str]:
-        wait, waited = subject.wait, float(subject.wait.get("for") or 0.0)
+        wait, down, silent = subject.wait, subject.down, int(self._clock() - subject.heard_at)
+        waited = float(wait.get("for") or 0.0) + silent
         line = _line("◐", subject, subject.title or ("Apply changes" if subject.changes else "Run checks"), int(subject.seconds + waited))
         share = wait.get("progress")
         lines = [line if share is None else f"{line}  {_bar(share, self._width - cell_len(line) - len('  100% '))}"]
-        if share is not None or waited >= FIRST_WAIT:
+        if share is not None or (wait and waited >= FIRST_WAIT):
             lines.append(f"    {wait.get('why') or 'no reply yet'}")
-        return [*lines, *([f"▌ {subject.name}  down for {subject.down}"] if subject.down else [])]
+        return [*lines, *([f"▌ {subject.name}  down for {words.outage(down + silent, subject.limit)}"] if down is not None else [])]
 
 
 def _line(mark: str, subject: _Subject, title: str, seconds: float) -> str:

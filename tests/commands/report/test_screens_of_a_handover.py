@@ -61,7 +61,7 @@ def test_automatic_rollback_reports_first_where_the_app_runs(snapshots: Any, now
     message = "It was rolled back to K3s and answers (200 at 13:57:58). Only K3s has the volume open. It was down for 2m 31s (limit 3m)."
     assert message in " ".join(text.split())
     check_golden(f"rolled-back-automatically-{width or 'piped'}.txt", text)
-    assert failures.document(error)["what"].startswith("app/vaultwarden was rolled back to K3s and answers (200 at 13:57:58).")
+    assert failures.document(error)["what"].startswith("vaultwarden could not move. It was rolled back to K3s and answers (200 at 13:57:58).")
 
 
 @pytest.mark.parametrize("width", [80, 0])

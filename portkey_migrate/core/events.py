@@ -147,8 +147,10 @@ class StateLine(str):  # noqa: SLOT000 (a text cannot have slots)
     soak_until: datetime | None
     runs_on: str  # the cluster that serves the users of an app; "": the line does not say
     rollback: str  # what the rollback of this app alone does, and until when; "": it has none
+    idle: str  # `nothing to do`, if the subject was in this state before the command
 
-    def __new__(cls, subject: str, state: str, soak_until: datetime | None = None, runs_on: str = "", rollback: str = "") -> Self:
-        line = super().__new__(cls, f"{subject} is {state}" + (f", soaks until {soak_until:%Y-%m-%d %H:%M} UTC" if soak_until else ""))
-        line.subject, line.state, line.soak_until, line.runs_on, line.rollback = subject, state, soak_until, runs_on, rollback
+    def __new__(cls, subject: str, state: str, soak_until: datetime | None = None, runs_on: str = "", rollback: str = "", idle: str = "") -> Self:
+        soak = f"soaks until {soak_until:%Y-%m-%d %H:%M} UTC" if soak_until else ""
+        line = super().__new__(cls, ", ".join(filter(None, (f"{subject} is {state}", soak, idle))))
+        line.subject, line.state, line.soak_until, line.runs_on, line.rollback, line.idle = subject, state, soak_until, runs_on, rollback, idle
         return line

@@ -388,21 +388,21 @@ class Transitions:
         error = failed_moves.rolled_back(self.subjects, back, "All changes of the move were undone.")
         return Outcome(id_, self.subjects.find(id_).state, error.exit, (), error)
 
-    def _at_gate(self, subject: Subject, more: str = "") -> Outcome:
-        line = self._state_line(subject)
-        outcome, soaks = Outcome(subject.id, subject.state, lines=(f"{line}, {more}" if more else line,)), self.subjects.soaks(subject)
+    def _at_gate(self, subject: Subject, idle: str = "") -> Outcome:
+        outcome, soaks = Outcome(subject.id, subject.state, lines=(self._state_line(subject, idle),)), self.subjects.soaks(subject)
         if self.subjects.lifecycle(subject).next_gate(subject.state) is None:
             return replace(outcome, next="Next in the plan: migrate advance", ahead="plan")
         when = ", ".join(filter(None, ("After the soak" if soaks else "Next", self.subjects.method(subject).next.get(subject.state))))
         return replace(outcome, next=f"{when}: migrate advance {arguments(subject.id)}", ahead="soak" if soaks else "")
 
-    def _state_line(self, subject: Subject) -> StateLine:
+    def _state_line(self, subject: Subject, idle: str) -> StateLine:
+        """An app that was committed before this command is promised no rollback, because K3s can have ended since."""
         if subject.kind != "app" or outages.is_down(self.subjects.journal.transitions(subject.id)):
-            return StateLine(subject.id, subject.state, subject.soak_until)
+            return StateLine(subject.id, subject.state, subject.soak_until, idle=idle)
         method = self.subjects.method(subject)
         goes_back_alone = subject.serves == "target" and not method.outage_task and subject.method != ADOPTED
-        rollback = rollback_keeps(method) if goes_back_alone else ""
-        return StateLine(subject.id, subject.state, subject.soak_until, CLUSTERS.get(subject.serves or "source", ""), rollback)
+        rollback = rollback_keeps(method) if goes_back_alone and not (idle and subject.state == "committed") else ""
+        return StateLine(subject.id, subject.state, subject.soak_until, CLUSTERS.get(subject.serves or "source", ""), rollback, idle)
 
     def renew_runbooks(self) -> None:
         """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""

@@ -50,3 +50,9 @@ def test_scripts_get_the_subject_and_its_state():
     page = OutcomePage("advance", "app/wiki", "protected", 0, [WIKI])
     assert [block.text for block in page.blocks(wide=False)] == ["app/wiki is protected, soaks until 2026-01-12 13:31 UTC"]
     assert page._replace(is_short=True).document()["lines"] == [WIKI]
+
+
+def test_command_that_comes_too_early_says_that_it_has_done_nothing():
+    early = StateLine("app/wiki", "protected", END, "Talos", WIKI.rollback, "nothing to do before that")
+    assert [*in_sentences([early], UTC)][2] == "There is nothing to do before that."
+    assert early == f"{WIKI}, nothing to do before that"

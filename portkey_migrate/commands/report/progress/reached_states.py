@@ -33,6 +33,7 @@ def in_sentences(lines: Sequence[str], tz: tzinfo | None) -> Iterator[str]:
         elif (group := groups.get(_key(line))) and line is group[-1]:
             yield _state(group)
             yield from _soak(group, tz)
+            yield from [f"There is {line.idle}."] if all(other.idle for other in group) else ()
             yield from _way_back(group) if line.runs_on == "Talos" else ()
 
 

@@ -23,7 +23,7 @@ _KEPT_LINES = {
     "lint": (7, 4),
     "plan": (19, 20),
     "prepare-other-apps": (1, 3),
-    "move-other-apps": (11, 5),
+    "move-other-apps": (11, 6),
     "commit-other-apps": (1, 7),
     "finish": (4, 22),
 }

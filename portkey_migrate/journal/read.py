@@ -64,7 +64,7 @@ class Snapshot:
     replaced: Mapping[str, str] = field(default_factory=dict)  # by subject that was begun: the plan's method, if it is another one
     untrusted: str = ""  # why commands refuse this journal; "": they do not
     is_restoring: bool = False  # a restore has subjects left to compare with the clusters
-    k3s_is_destroyed: bool = False  # the disk of one of its machines was overwritten
+    erased: frozenset[str] = frozenset()  # the nodes whose disk with K3s was overwritten
     finish: str = ""  # `migrate finish` is "open" or "done"; "": it has not begun
     moves: Sequence[Transition] = ()  # all transitions, the oldest first, if `load` was asked for them
     states: Mapping[str, tuple[str, str | None]] = field(default_factory=dict)  # the state of each subject, and the end of its soak as it is stored
@@ -162,9 +162,9 @@ _STATES = "SELECT kind || '/' || name, state, soak_until FROM subjects"
 _MATTERS = f"""(position >= 0 OR method <> '{TRIAL}' AND (
     state NOT IN ('planned', 'pending') OR kind || '/' || name IN (SELECT subject FROM transitions WHERE ended IS NULL)
 ))"""
-_K3S_IS_DESTROYED = """
-    SELECT 1 FROM rows JOIN transitions ON transitions.id = rows.transition
-    WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%destroys-k3s%' LIMIT 1
+_ERASED = """
+    SELECT transitions.subject FROM rows JOIN transitions ON transitions.id = rows.transition
+    WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%destroys-k3s%'
 """
 
 
@@ -216,7 +216,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             last=last,
             pins={pin.role: pin for pin in select(db, Pin, "ORDER BY role")},
             refused=_refusals(db, ids),
-            k3s_is_destroyed=db.execute(_K3S_IS_DESTROYED).fetchone() is not None,
+            erased=frozenset(node for (node,) in db.execute(_ERASED)),
             finish=_finish(db),
             past={id_: _past(db, id_) for id_, move in newest.items() if past and _is_shown(move)},
             recorded=recorded,

@@ -181,7 +181,7 @@ CONVERT = Method(
     rollback_checks=("k3s-removes-no-member", "talos-keeps-quorum", "k3s-disk-is-kept", "k3s-disk-is-detached", "vm-can-be-changed"),
     words={
         "moves": "the machine leaves K3s, gets Talos on a new disk, and joins the new cluster",
-        "back": "what runs on it moves to other nodes, the K3s disk is attached again, and the machine joins K3s",
+        "back": "what runs on it moves to other nodes, and the machine starts K3s again from its old disk",
         "data": "the K3s disk is kept",
     },
 )

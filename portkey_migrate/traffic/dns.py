@@ -204,7 +204,7 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     if wrong and not context.has_target:
         ending = f"These names lead to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
         return warn(f"{count(len(wrong), 'name leads', 'names lead')} to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
-    changes = f"Change in DNS: {_changes(wrong, 'target', len(wrong))}." if wrong else ""
+    changes = f"Change in DNS: {_changes(wrong, 'target', len(wrong))}. Change a port forwarding of your router in the same way." if wrong else ""
     statement = " ".join(filter(None, (changes, _to_confirm(names, inventories))))
     return warn(statement.removesuffix("."), **values) if statement else ok(_summary(names, "target"), **values)
 

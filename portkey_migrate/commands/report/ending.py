@@ -58,7 +58,7 @@ class Ending(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         is_over = self.ended is not None
         out: list[Block] = self._summary(self.ended) if self.ended is not None else []
-        out += [Line("Removed:" if is_over else "This is removed:", strong=True), *_grouped(self.removed), Line()]
+        out += [Line("Removed:" if is_over else "`migrate finish` removes:", strong=True), *_grouped(self.removed), Line()]
         out += [Line("This stays:", strong=True), *_grouped(self.stays), Line()]
         if self.address:
             out.append(Line(f"Talos {'has taken' if is_over else 'takes'} over {self.address}, the address of K3s' API. Its own address stays."))

@@ -290,6 +290,7 @@ class Connections:
         except Unreachable as error:
             error.cluster = side
             if side == "source" and (server := self.last_server()):
+                error.why = ". ".join(filter(None, (f"K3s has ended with {server}, its last server", error.why)))
                 error.hint = Hint(f"migrate rollback node {server}", "starts K3s again")
             raise
         if pin is not None and identity != (pin.uid, pin.ca_sha256):

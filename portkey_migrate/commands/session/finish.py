@@ -88,9 +88,11 @@ class Finisher:
 
     def run(self, show: Callable[[Ending], None]) -> Outcome:
         """`show` gets the list before the operator is asked."""
+        already_read: list[str] = []
 
         def confirm(context: Context, records: Sequence[CheckRecord]) -> None:
-            show(self._ahead(context, records))
+            show(ahead := self._ahead(context, records))
+            already_read.extend(ahead.warnings if self.subjects.ports.operator.can_answer(severe=True) else ())
             ask(self.transitions.subjects, "Finish the migration? This cannot be undone.", "migrate finish", typed=True)
             for subject in self.journal.subjects():  # an app that was forgotten has had no move that would have done this
                 self.transitions.remove_trial(subject.id)
@@ -105,13 +107,14 @@ class Finisher:
             if error.proposes(arguments(FINISH_TASK)) or (finish_has_begun(self.journal) and not error.hint):
                 error.hint = "migrate finish"
             raise
-        return self._close()
+        return self._close(already_read)
 
     def _model(self, confirm: Callable[[Context, Sequence[CheckRecord]], None]) -> Finish:
         life = self.subjects.full_lifecycle(self._task)
         return Finish(life, self._task, life.states[-1], self.transitions.execution, self.transitions.fail, life.states[-1], confirm)
 
-    def _close(self) -> Outcome:
+    def _close(self, already_read: Sequence[str]) -> Outcome:
+        """`already_read`: the warnings that the operator has just seen above the question."""
         for app in self._apps():
             if app.state == "committed":
                 Reclaim(self.subjects.full_lifecycle(app), app, "reclaimed", self.journal).fire()
@@ -120,9 +123,9 @@ class Finisher:
             state_files.replace(report, formats.render(ending, "markdown", Terminal()).encode())
             for folder in self._folders():
                 shutil.rmtree(folder)
-        warnings = (f"Warning: {warning}." for warning in ending.warnings)
+        warnings = (f"Warning: {warning}." for warning in ending.warnings if warning not in already_read)
         pages = (f"What was removed and what stays: {report}", *self._write_talos_files(), *self._write_rebuild())
-        return Outcome(FINISH_TASK, "done", lines=(_FINISHED, *warnings, *pages))
+        return Outcome(FINISH_TASK, "done", lines=(_FINISHED, *warnings, *pages, "To check that each app answers: migrate guard"))
 
     def _write_rebuild(self) -> list[str]:
         """Addresses move after the last `migrate git`, so its page is written again. That of a rehearsal stays out of the owner's folder."""
@@ -131,7 +134,7 @@ class Finisher:
             page = git_files.write_rebuild(read_rebuild(self.subjects.phase_context(FINISH_TASK)), home)
         except MigrateError as error:
             return [f"Warning: {error.what}. Before you delete {self.state}, run: migrate git"]
-        advice = f"To be able to rebuild Talos, commit {page.local(page.folder)}, and save today what its README.md names."
+        advice = f"To be able to rebuild Talos, commit {page.local(page.folder)}, and read its README.md today."
         return [*(f"Warning: {note}." for note in page.edits), advice]
 
     def _write_talos_files(self) -> list[str]:
@@ -260,12 +263,14 @@ class Finisher:
             yield from (Listed(disk.target_node, "ExistingVolumeConfig, to keep in its configuration", f"for {disk}") for disk in inventory.disks)
             volumes = [f"{volume.volume} of {volume.namespace}/{volume.claim}" for volume in inventory.copied]
             # A volume on the disk of a converted machine ends with that disk. One on a file server or in Ceph does not.
-            yield from (Listed(_K3S, "old volume, if on other storage" if machines else "old volume", name) for name in volumes)
+            yield from (Listed(_K3S, "old volume, unless its disk was erased" if machines else "old volume", name) for name in volumes)
         kept = (ref for ref in kept_files(context) if ref not in changes and (ref.system == "target" or not machines))
         yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept)
         yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
-            yield Listed(machine.name, "disks", "those that Talos was not installed on")
+            is_erased = machine.hardware is not None and any(disk.has_k3s for disk in machine.hardware.erased_disks)
+            advice = "" if is_erased else ". That of K3s has old data and Secrets, so erase it yourself"
+            yield Listed(machine.name, "disks", f"any that Talos was not installed on{advice}")
 
 
 def _what(ref: Ref) -> str:

@@ -88,7 +88,7 @@ def _unpin(member: Member) -> list[Item]:
 def note_on_tags(inventory: AppInventory) -> str:
     """For the question before an app without data is switched over."""
     tags = list(dict.fromkeys(image for member in inventory.members for image in member.tagged_images))
-    return f" A tag can name a newer image on Talos: {listed(tags)}." if tags else ""
+    return f" Talos pulls these tags anew, and may get a newer build than K3s runs: {listed(tags)}." if tags else ""
 
 
 def carry_last_runs(side: Side, inventory: AppInventory, *, other_has_ended: bool = False) -> list[Item]:

@@ -22,6 +22,7 @@ from portkey_migrate.core.errors import Blocked, FailedMove, LogExcerpt, NeedsOp
 from portkey_migrate.core.hints import Hint, LookAtPod
 from portkey_migrate.core.model import Change, Ref
 from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.model.tasks import STOPPED_NODE
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import Past
@@ -338,7 +339,7 @@ def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetim
 def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snapshots, now):
     snapshot = snapshots["handover-in-the-soak"]()
     node = Subject("node", "metal0", "installed", 1, "convert", since=now)
-    snapshot = replace(snapshot, subjects=[*snapshot.subjects, node], k3s_is_destroyed=True)
+    snapshot = replace(snapshot, subjects=[*snapshot.subjects, node], erased={node.id})
     facts, _ = _facts(snapshot, now)
     assert facts["rollback"] == "No rollback is possible since 14:02:07: K3s has ended with metal0, and its disks are destroyed"
     page = team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC)
@@ -348,8 +349,16 @@ def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snap
 def test_app_can_return_after_one_of_two_machines_was_erased(snapshots, now):
     snapshot = snapshots["handover-in-the-soak"]()
     nodes = [Subject("node", name, state, 1, "convert", since=now) for name, state in (("metal0", "drained"), ("metal1", "joined"))]
-    facts, _ = _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes], k3s_is_destroyed=True), now)
+    facts, _ = _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes], erased={"node/metal1"}), now)
     assert facts["back"] == "with migrate rollback"
+
+
+@pytest.mark.parametrize(("method", "back"), [("convert", "after metal1 was rolled back"), (STOPPED_NODE, "not possible")])
+def test_last_server_that_has_kept_its_disk_can_start_k3s_without_an_erased_agent(snapshots, now, method, back):
+    snapshot = snapshots["handover-in-the-soak"]()
+    nodes = [Subject("node", f"metal{number}", "joined", 1, method, since=now + timedelta(seconds=number)) for number in range(2)]
+    facts, _ = _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes], erased={"node/metal0"}), now)
+    assert facts["back"] == back
 
 
 def test_committed_app_does_not_advise_to_finish_while_a_phase_is_open(snapshots, now):

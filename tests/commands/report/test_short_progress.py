@@ -133,7 +133,7 @@ def test_warning_appears_once(progress):
 def test_warning_about_several_apps_names_the_others_before_a_question():
     progress = ShortProgress(UTC)
     lines = [line for app in "abc" for line in progress.lines(guard("dns-has-one-owner", f"app/{app}", "warn", "one owner id"))]
-    assert [*lines, *progress.before_question()] == ["! a  one owner id", "! The warning of dns-has-one-owner also applies to b and c"]
+    assert [*lines, *progress.before_question()] == ["! a  one owner id", '! The warning "one owner id" also applies to b and c']
 
 
 def test_activity_that_has_failed_or_was_interrupted_is_not_shown_as_done():

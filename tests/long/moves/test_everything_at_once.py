@@ -111,7 +111,7 @@ def test_nothing_is_wiped_if_something_is_wrong(subject: str, scenario: str, rea
     assert reason in document["blocked_by"][0]
     snapshot = read.load(tmp_path / "state")
     assert snapshot is not None
-    assert not snapshot.k3s_is_destroyed
+    assert not snapshot.erased
 
 
 def test_downtime_does_not_begin_while_a_prepared_app_could_not_stop(tmp_path: Path) -> None:

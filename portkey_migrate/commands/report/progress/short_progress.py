@@ -5,6 +5,7 @@ Each line names its subject, so that subjects can move in parallel. `progress.py
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, tzinfo
@@ -22,7 +23,7 @@ from portkey_migrate.core.items import Check, Confirm, Question
 from portkey_migrate.core.model.trials import TASK_PREFIX
 from portkey_migrate.core.text import count, duration, listed
 
-_TITLE, _BAR = 28, 20  # columns
+_TITLE, _BAR, _QUOTED = 28, 20, 40  # columns
 
 
 @dataclass
@@ -58,7 +59,7 @@ class ShortProgress:
         self._subjects: dict[str, _Subject] = {}
         self._notes = Progress(tz)  # for the events that are the same in both forms, without its headings
         self._warned: dict[str, list[str]] = {}  # by message: the subjects that it is about
-        self._unreported: dict[str, list[str]] = {}  # by the check whose warning was shown for another subject
+        self._unreported: dict[str, list[str]] = {}  # by the first words of a warning that was shown for another subject
 
     def lines(self, event: Event) -> list[str]:
         """The lines that stay; none if there is nothing new."""
@@ -81,7 +82,7 @@ class ShortProgress:
     def before_question(self) -> list[str]:
         """The lines that were held back, because the operator decides by them."""
         lines = [line for subject in self._subjects.values() for line in self._passed(subject)]
-        lines += [f"! The warning of {check} also applies to {listed(names, len(names))}" for check, names in self._unreported.items()]
+        lines += [f'! The warning "{start}" also applies to {listed(names, len(names))}' for start, names in self._unreported.items()]
         self._unreported = {}
         return lines
 
@@ -172,7 +173,9 @@ class ShortProgress:
             return []
         warned.append(subject.name)
         if len(warned) > 1:
-            self._unreported.setdefault(event["name"], []).append(subject.name)
+            self._unreported.setdefault(textwrap.shorten(message, _QUOTED, placeholder=" ...").removeprefix("...") or event["name"], []).append(
+                subject.name
+            )
             return []
         return [*self._before_this_row(subject), f"! {subject.name}  {message}"]
 

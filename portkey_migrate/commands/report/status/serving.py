@@ -45,8 +45,10 @@ def rollback_ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, Rollbac
 
 
 def k3s_is_destroyed(snapshot: Any) -> bool:
-    """Whether the disks of K3s are gone, with which it could start again."""
-    return snapshot.k3s_is_destroyed or any(one.method == FREE_K3S_DISKS and snapshot.means(one, "done") for one in snapshot.subjects)
+    """Whether the disks of K3s are gone, with which it could start again. That of its last machine is enough, unless all have stopped together."""
+    last = last_machine(snapshot)
+    needed = {node.id for node in snapshot.subjects if node is last or node.method == STOPPED_NODE}
+    return bool(needed & snapshot.erased) or any(task.method == FREE_K3S_DISKS and snapshot.means(task, "done") for task in snapshot.subjects)
 
 
 def last_machine(snapshot: Any) -> Any | None:
@@ -127,7 +129,7 @@ def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransiti
         if k3s_is_destroyed(snapshot) and (subject.strategy == ALL_AT_ONCE or last_machine(snapshot) is not None):
             return "not possible"
         # A machine is erased only after the commit of each app that had data on it.
-        return "if K3s has its volumes" if snapshot.k3s_is_destroyed and (subject.method, subject.state) == ("copy", "committed") else how
+        return "if K3s has its volumes" if snapshot.erased and (subject.method, subject.state) == ("copy", "committed") else how
     if moving is None:
         return "" if snapshot.means(subject, "first") else "still on K3s"
     return "with migrate rollback" if moving.transition.outcome == "parked" else "automatic if a step fails"

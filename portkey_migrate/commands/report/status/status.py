@@ -214,6 +214,8 @@ class Report(NamedTuple):
         done = max((one for one in self.apps if one.symbol == "✔" and one.since), key=lambda one: str(words.utc(one.since)), default=None)
         following = next((one for one in self.apps if one.symbol == "○"), None)
         shown = [one for one in self.apps if one in (done, following) or one.symbol in "✖◐‖" or (one.note and one.symbol != "✔")]
+        if sum(self.serving.values()) == len(self.apps) == len(shown) + 1:  # counting a single app would save no line
+            shown = list(self.apps)
         return [one._replace(note="next") if one is following and not one.note else one for one in shown]
 
     def _apps(self, shown: list[SubjectStatus], *, wide: bool) -> Table:

@@ -78,7 +78,7 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         others=[one for one in statuses if not one.subject.startswith(("app/", "phase/")) and (one.symbol != "○" or one.subject == only)],
         totals={kind: dict(states) for kind, states in snapshot.totals.items()},
         serving=serving_,
-        next=next_commands.commands(statuses, moving, only, locked=locked, can_return=not snapshot.k3s_is_destroyed)
+        next=next_commands.commands(statuses, moving, only, locked=locked, can_return=not snapshot.erased)
         if not snapshot.untrusted
         else list(next_commands.UNTRUSTED),
         holder={**vars(snapshot.operator), "since": words.utc(snapshot.operator.since)} if locked else {},

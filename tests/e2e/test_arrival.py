@@ -152,7 +152,6 @@ def test_apps_arrive_as_they_ran(deployed):
     case.migrate("rollback app budget -y --confirm home")  # without the new environment of the upgrade
     case.migrate("rollback app digest -y")
     assert [source.get(cron_job(app))["spec"]["suspend"] for app in APPS] == [False, False]
-    assert [source.get(cron_job(app))["status"]["lastScheduleTime"] for app in APPS] == [
-        target.get(cron_job(app))["status"]["lastScheduleTime"] for app in APPS
-    ]
+    last_runs = [datetime.fromisoformat(source.get(cron_job(app))["status"]["lastScheduleTime"]) for app in APPS]
+    assert [last_run.timestamp() // 60 for last_run in last_runs] == [second] * 2
     assert [(runs(source, app), runs(target, app)) for app in APPS] == [({first}, {second})] * 2

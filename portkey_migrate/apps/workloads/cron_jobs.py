@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import UTC
+from datetime import UTC, datetime
+from http import HTTPStatus
 
+from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import LAST_RUN
+from portkey_migrate.core.cluster.workloads import LAST_RUN, owner_of
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.systems.kube import kube_of
+
+_SCHEDULED_FOR = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
 
 class CarryLastRun(Step):
@@ -56,16 +60,32 @@ class CarryLastRun(Step):
         if not self.other_has_ended and other in context.systems:
             try:
                 cron_job = context.get(Ref(other, "CronJob", self.namespace, self.member)).object
+                of_jobs = self._runs_with_a_job(context, other)
             except Unreachable:
                 if not context.rolling_back:
                     raise
             else:
                 if cron_job is not None:
-                    return str(value_at(cron_job, LAST_RUN) or "")
-        return context.now().astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+                    return max([str(value_at(cron_job, LAST_RUN) or ""), *of_jobs])
+        return _as_in_a_status(context.now())
+
+    def _runs_with_a_job(self, context: Context, side: str) -> list[str]:
+        """The status lacks a run if the CronJob was changed, for example suspended, just as its controller created the Job."""
+        try:
+            jobs = context.list(side, "Job", self.namespace)
+        except Unreachable as error:
+            if error.status != HTTPStatus.FORBIDDEN:  # the role of an earlier release must not stop a move in its downtime
+                raise
+            return []
+        times = (annotations_of(job).get(_SCHEDULED_FOR) for job in jobs if owner_of(job) == ("CronJob", self.member))
+        return [_as_in_a_status(datetime.fromisoformat(time)) for time in times if time]
 
     def _is_allowed(self, context: Context) -> bool:
         """The role for a move of an earlier release can lack the permission. For any other, `permissions-suffice` has checked it."""
         if context.inventory is not None and context.inventory.versions:
             return True
         return bool(kube_of(context, self.side).can_i(verb="patch", kind="CronJob", namespace=self.namespace, subresource="status")["allowed"])
+
+
+def _as_in_a_status(time: datetime) -> str:
+    return time.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

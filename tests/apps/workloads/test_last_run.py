@@ -24,8 +24,9 @@ def is_silent(_ref):
     raise Unreachable("the target cluster does not answer")
 
 
-def rollback_context(read_target, *, allowed=True):
-    systems = {"source": SimpleNamespace(can_i=lambda *_, **__: {"allowed": allowed}), "target": SimpleNamespace(read=read_target)}
+def rollback_context(read_target, *, allowed=True, jobs=()):
+    target = SimpleNamespace(read=read_target, list=lambda *_: (jobs, "1"))
+    systems = {"source": SimpleNamespace(can_i=lambda *_, **__: {"allowed": allowed}), "target": target}
     clock = SimpleNamespace(now=lambda: datetime(2026, 1, 1, 9, 30, tzinfo=UTC))
     return Context("app/shop", "pm", clock, systems, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), rolling_back=True)
 
@@ -33,6 +34,15 @@ def rollback_context(read_target, *, allowed=True):
 @pytest.mark.parametrize(("here", "there", "written"), [(EARLY, LATE, LATE), (None, LATE, LATE), (LATE, EARLY, None), (EARLY, None, None)])
 def test_time_only_moves_forward(here, there, written):
     assert BACK.desired(cron_job(here), rollback_context(lambda _: cron_job(there))).get("status.lastScheduleTime") == written
+
+
+def test_run_that_the_status_lacks_is_known_from_its_job():
+    def job(owner, time=None):
+        annotations = {"batch.kubernetes.io/cronjob-scheduled-timestamp": time} if time else {}
+        return {"metadata": {"annotations": annotations, "ownerReferences": [{"kind": "CronJob", "name": owner}]}}
+
+    jobs = [job("send", "2026-01-01T10:00:00+01:00"), job("send"), job("other", NOW)]
+    assert BACK.desired(cron_job(EARLY), rollback_context(lambda _: cron_job(EARLY), jobs=jobs)) == {"status.lastScheduleTime": LATE}
 
 
 def test_silent_talos_may_have_made_every_run():

@@ -60,7 +60,7 @@ def answer_the_questions(home):
         holder[key] = holder[key]["decide"][0]
         assert holder[key] == first_choice
     file.write_text(yaml.safe_dump(plan, sort_keys=False))
-    assert "etcd of the source" not in home.migrate("lint")
+    assert "etcd of K3s" not in home.migrate("lint")
     assert home.json("plan")["durationSeconds"] == 2  # two soaks of one second for three apps
 
 

@@ -194,7 +194,8 @@ class PlanPreview(NamedTuple):
         view = self.view
         signs = [row.sign for row in view.lines]
         counts = [f"{signs.count(sign)} {word}" for sign, word in _SIGNS.items() if sign in signs]
-        down = f" The app is down during some steps (limit {duration(view.outage)})." if view.outage else " No downtime expected."
+        otherwise = " Apps that run on it can be interrupted." if view.subject.startswith("node/") else " No downtime expected."
+        down = f" The app is down during some steps (limit {duration(view.outage)})." if view.outage else otherwise
         typed = arguments(view.subject)
         return [
             Line((", ".join(counts) or "Nothing to change") + f".{down}"),

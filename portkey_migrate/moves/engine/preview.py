@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.errors import MigrateError, NotServed, Unreachable
 from portkey_migrate.core.items import Check, Confirm, Item, Question
-from portkey_migrate.core.model import Change, products, split_path
+from portkey_migrate.core.model import CLUSTERS, Change, products, split_path
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.moves.engine.questions import fill_in
@@ -97,7 +97,9 @@ def _step(step: Step, context: Any) -> _StepPreview:
         observed = context.get(ref)
         desired = step.desired(observed, context)
     except MigrateError as error:
-        return _StepPreview("~", str(ref or ""), error.what, "restores the recorded values", was_read=not isinstance(error, (NotServed, Unreachable)))
+        # Other systems, such as a machine that is still to get Talos, need not answer yet.
+        is_unread = isinstance(error, (NotServed, Unreachable)) and (ref is None or ref.system in CLUSTERS)
+        return _StepPreview("~", str(ref or ""), error.what, "restores the recorded values", was_read=not is_unread)
     before = None if observed.object is None else observed.fields(list(desired or {}))
     change = Change(ref, before, desired)
     if change.is_noop or desired == {}:

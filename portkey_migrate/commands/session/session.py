@@ -353,7 +353,16 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         leases = Leases(plan.name, journal, ports, write, lambda: command.words, rolls_back)
         held.enter_context(leases.kept())
         copies = JournalCopies(journal, connections, write, leases.check)
-        clusters = Clusters(plan, journal, ports, connections.connect, write, command=lambda: command.words, on_use=(leases.hold, copies.use))
+        clusters = Clusters(
+            plan,
+            journal,
+            ports,
+            connections.connect,
+            write,
+            command=lambda: command.words,
+            has_confirm_option=bool(options.confirm),
+            on_use=(leases.hold, copies.use),
+        )
         subjects = Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps, before_change=leases.check)
         write_ahead = WriteAhead(subjects, copies)
         report = events.to_each(write, partial(notices.on_event, subjects=subjects), write_ahead.on_event)

@@ -34,6 +34,7 @@ class Clusters:
     say: EventHandler
     pins_clusters: bool = True  # False: a read-only command, which accepts clusters that are not pinned yet
     command: Callable[[], str] = lambda: "advance"  # the current command, for a hint that repeats it
+    has_confirm_option: bool = False  # `--confirm` answers the question that would show the clusters
     pinned_now: bool = False
     on_use: Sequence[Callable[[Connected], None]] = ()  # they raise `Locked` if the clusters belong to another operator
 
@@ -122,8 +123,7 @@ class Clusters:
         for side in identity:
             self.journal.pin(side, *identity[side], self.journal.who, replace=replace, **connections[side])
             self.pinned_now = True
-        was_asked = operator.can_answer(severe=True)  # then the question has shown them
-        return f"The clusters are pinned.{doubt} To see them again: migrate pin" if was_asked else f"The clusters are pinned. {shown}{doubt}"
+        return f"The clusters are pinned. {shown + doubt if self.has_confirm_option else 'To see them again: migrate pin'}"
 
     def _reset_check_results(self) -> None:
         """Resets phases and the tasks that only checked something: their results are from other clusters."""

@@ -25,7 +25,6 @@ _KEPT_LINES = {
     "prepare-other-apps": (1, 3),
     "move-other-apps": (11, 6),
     "commit-other-apps": (1, 7),
-    "finish": (4, 22),
 }
 _MARKER = re.compile(r"^ *<!-- screen: (\S+) -->$", re.MULTILINE)
 _BLOCK = re.compile(r"^(?P<start> *<!-- screen: (?P<name>\S+) -->\n+(?P<indent> *)```console\n).*?^(?P<end> *```)$", re.MULTILINE | re.DOTALL)

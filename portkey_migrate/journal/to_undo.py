@@ -52,6 +52,6 @@ def leftovers(rows: Iterable[Any]) -> list[str]:
     sentences = []
     for result in results:
         text = result.values.get(LEFTOVER_TEXT, result.message)
-        what = "only what is kept" if LEFTOVER_TEXT in result.values else "it with all its contents"  # such a text ends with a claim that stays
+        what = "only these saved files" if LEFTOVER_TEXT in result.values else "it with all its contents"  # such a text ends with a claim that stays
         sentences.append(f"{text}. To delete {what}: `{result.fix}`" if result.fix else text)
     return sentences

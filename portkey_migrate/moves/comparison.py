@@ -135,8 +135,16 @@ class _Comparison:
             yield self._setting(key)
         else:
             remedy = "Give K3s the right content first" if "source" in sides else SAME_ON_K3S
-            text = f"{key} was {'changed' if name in then['target'] else 'added'} on {_named(sides)}"
+            text = f"{key} was {'changed' if name in then['target'] else 'added'} on {_named(sides)}{self._differing_fields(key)}"
             yield Difference(text, sides, "" if key.kind in SETTINGS and self._is_renewed(key) else remedy)
+
+    def _differing_fields(self, key: ObjectKey) -> str:
+        """The journal has only a digest of a workload, so this compares the clusters, and includes what the move has changed on purpose."""
+        if any(key not in app.own for app in self.apps):
+            return ""
+        on_k3s, on_talos = (app.fields_of(key) for app in self.apps)
+        names = sorted(name for name in {*on_k3s, *on_talos} if on_k3s.get(name) != on_talos.get(name))
+        return f" (the clusters differ in {listed(names, len(names))})" if names else ""
 
     def _image(self, key: ObjectKey, sides: tuple[str, ...]) -> Difference:
         text = f"{key.name} has the new image {self.now[sides[-1]][str(key)]} on {CLUSTERS[sides[-1]]}"

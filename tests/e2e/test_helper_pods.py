@@ -21,7 +21,7 @@ def helpers(cluster, namespace):
 
 
 def delete_kept_files(case, said):
-    subprocess.run(re.search(r"only what is kept: (sh \S+)", said)[1].split(), env=case.environment, check=True)
+    subprocess.run(re.search(r"only these saved files: (sh \S+)", said)[1].split(), env=case.environment, check=True)
 
 
 def change_access_mode(cluster, mode):
@@ -48,7 +48,7 @@ def test_claim_for_one_pod_and_app_that_allows_no_other_folder(case):
 
     assert "'socket' is a socket" in case.migrate("advance app queue --to protected -y")
     said = case.migrate("rollback app queue -y")
-    assert said.partition(" To move it again:")[0].endswith("K3s serves the users of queue.")
+    assert said.partition(" To move it to Talos:")[0].endswith("K3s serves the users of queue.")
     assert case.served_by("http://queue.home.arpa/") == "attic"
     (kept,) = unpacked(on_k3s).iterdir()
     assert set() < set((kept / "ids").read_text().split()) < set((on_k3s / "ids").read_text().split())

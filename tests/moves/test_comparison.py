@@ -27,6 +27,7 @@ from tests.support.journals import EMPTY_PLAN
 
 NOW = datetime(2026, 11, 24, 14, 6, tzinfo=UTC)
 START = Row(1, 3, "scale-up", {"effect": "starts:target"}, attempt=1)
+NEW_ARGUMENTS = "Deployment/shop/shop was changed on Talos (the clusters differ in args of container web)"
 
 
 class Cluster:
@@ -148,7 +149,7 @@ def test_ordinary_life_is_no_change(home, change):
         (lambda k3s, _: new_password(k3s), "Secret/shop/key was changed on K3s only", "said"),
         (new_password, "Secret/shop/key was changed on K3s and on Talos", "asked"),
         (lambda _, talos: talos.objects.pop("shop"), "Deployment/shop/shop was removed on Talos", "said"),
-        (lambda _, talos: talos.container.update(args=["-v"]), "Deployment/shop/shop was changed on Talos", "asked"),
+        (lambda _, talos: talos.container.update(args=["-v"]), NEW_ARGUMENTS, "asked"),
         (lambda _, talos: talos.container.update(image="web:1@sha256:new"), "shop/web has the new image web:1@sha256:new on Talos", "asked"),
         (lambda _, talos: talos.spec.update(replicas=2), "Deployment/shop/shop was scaled from 1 to 2 on Talos", "asked"),
         (lambda _, talos: talos.add("NetworkPolicy", "deny", spec={}), "NetworkPolicy/shop/deny was added on Talos", "asked"),
@@ -197,7 +198,7 @@ def test_move_is_blocked_if_talos_mounts_another_claim(home):
 
 def test_change_that_stayed_on_talos_is_known_after_a_second_move(home):
     home.move().talos.container["args"] = ["-v"]
-    assert home.move().found() == {"Deployment/shop/shop was changed on Talos": "asked"}
+    assert home.move().found() == {NEW_ARGUMENTS: "asked"}
 
 
 def test_journal_without_a_record_gives_only_warnings(home):

@@ -98,6 +98,15 @@ class AppOnCluster:
                 state[key] = digest_of_values(found) if key.kind in SETTINGS else digest_of_rules(found)
         return {str(key): text for key, text in state.items()}
 
+    def fields_of(self, key: ObjectKey) -> dict[str, object]:
+        """The values that `state` covers in a workload of the app, by the names that a warning gives them."""
+        pods = pod_spec(key.kind, self.own[key])
+        fields = {name: value for name, value in pods.items() if name not in ("containers", "initContainers")}
+        for container in containers_of(pods):
+            fields |= {f"{name} of container {container['name']}": value for name, value in container.items() if name != "image"}
+        nodes = {**(pods.get("nodeSelector") or {}), STOPPED_LABEL: ""}
+        return {**fields, "nodeSelector": nodes, "schedule": value_at(self.own[key], "spec.schedule")}
+
     def _workloads(self) -> Iterator[tuple[ObjectKey, str]]:
         """Without what a move, a restart or an autoscaler changes. Other workloads count if they have a claim or the release of the app."""
         for key, found in self.own.items():

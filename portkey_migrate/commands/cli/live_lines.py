@@ -17,7 +17,7 @@ from portkey_migrate.commands.report.drawing.terminal import plain_console, term
 from portkey_migrate.core.text import duration
 
 #: Returns the current lines, already escaped. Another thread calls it too.
-Source = Callable[[], Sequence[str]]
+GetLines = Callable[[], Sequence[str]]
 _CUT = "..."
 _TICK = 0.1  # seconds
 _MOST = 12  # lines; those that have scrolled off the screen could not be cleared
@@ -30,7 +30,7 @@ class LiveLines:
         self._console = plain_console(file=io.StringIO(), force_terminal=True, color_system=None)
         self._live = LiveRender("")
         self._lines: Sequence[str] = ()
-        self._source: Source | None = None  # None: nothing may be drawn, for example during a question
+        self._source: GetLines | None = None  # None: nothing may be drawn, for example during a question
         self._title, self._silent_since = "", 0.0  # of the line that counts seconds while the source has no lines
         self._drawing = threading.RLock()
         self._redrawer: threading.Thread | None = None  # noqa: TID251 (see `resume`)
@@ -49,7 +49,7 @@ class LiveLines:
             self.pause()
             self.clear()
 
-    def show(self, source: Source = tuple) -> None:
+    def show(self, source: GetLines = lambda: ()) -> None:
         """Draws the lines of `source` until the next output. Without any, it counts the seconds."""
         with self._drawing:
             self._source, self._silent_since = source, now()

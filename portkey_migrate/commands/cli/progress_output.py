@@ -65,7 +65,7 @@ class ProgressPrinter:
         printing.progress([*self._pending, *lines])
         self._pending = []
 
-    def _show_live(self, source: live_lines.Source = tuple) -> None:
+    def _show_live(self, source: live_lines.GetLines = lambda: ()) -> None:
         """Not during a question about another subject, because the lines would replace it."""
         if not self._open_questions:
             printing.LIVE.show(source)

@@ -47,6 +47,5 @@ class Doctor(NamedTuple):
         if self.problems:
             return [*out, Line(count(len(self.problems), "problem"), prefix="✖ "), Command("migrate doctor", "looks again", "then:")]
         warnings = sum(one.result.verdict == "warn" for one in self.findings)
-        if warnings:
-            return [*out, Line(f"{count(warnings, 'warning')}, no problem", prefix="! ")]
-        return [*out, Line("everything works", prefix="✔ ")]
+        summary = Line(f"{count(warnings, 'warning')}, no problem", prefix="! ") if warnings else Line("everything works", prefix="✔ ")
+        return [*out, summary, Command("migrate preflight", "runs the checks; changes nothing")]

@@ -40,7 +40,7 @@ class InitPage(NamedTuple):
         if result.kept:
             out.append(Line(f"not changed, because they exist: {', '.join(result.kept)}", prefix="· "))
         if not result.has_target:
-            text = "no Talos cluster was read. If you have one, delete these folders, and run: migrate init --target-context NAME"
+            text = "no Talos cluster was read. If you have one, delete phases/, talos/ and git/, and run: migrate init --target-context NAME"
             out.append(Line(text, prefix="· "))
         if result.settings:
             out.append(Line(f"wrote the contexts of your clusters to {result.settings}", prefix="✔ "))

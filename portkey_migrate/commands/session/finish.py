@@ -269,7 +269,7 @@ class Finisher:
         yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
             is_erased = machine.hardware is not None and any(disk.has_k3s for disk in machine.hardware.erased_disks)
-            advice = "" if is_erased else ". That of K3s has old data and Secrets, so erase it yourself"
+            advice = "" if is_erased else ". The K3s disk still has old data and Secrets, so erase it yourself"
             yield Listed(machine.name, "disks", f"any that Talos was not installed on{advice}")
 
 

@@ -162,7 +162,8 @@ class Session:
         served = [app for app in apps if (moves := self.journal.transitions(app.id)) and not outages.is_down(moves)]
         names = {cluster: [app.name for app in served if CLUSTERS[app.serves] == cluster] for cluster in ("K3s", "Talos")}
         lines = (f"{cluster} serves the users of {listed(names[cluster])}." for cluster in names if names[cluster])
-        again = [f"To move it again: migrate advance {arguments(id_)}"] if outcome.next and self.plan.strategy_of(id_) == ROLLING else []
+        moves_alone = self.plan.entry(id_) is not None and self.plan.strategy_of(id_) == ROLLING
+        again = [f"To move it to Talos: migrate advance {arguments(id_)}"] if outcome.next and moves_alone else []
         return replace(outcome, lines=(*outcome.lines, *lines, *again))
 
     def adopt(self, id_: str) -> Outcome:

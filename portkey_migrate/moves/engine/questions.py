@@ -99,7 +99,7 @@ def fill_in(question: str, transitions: Sequence[Transition], method: Method, re
     of_rollback = method.rollback_seconds if of_move is None or method.outage_task else of_move  # a rollback has the steps of the move
     may_fail = ", so some users may see errors" if (of_move or method.rollback_seconds) >= wait else ""
     return question.format(
-        waiting=f". New connections wait for up to {duration(wait)}{may_fail}" if wait else "",
+        waiting=f"; new connections wait for up to {duration(wait)}{may_fail}" if wait else "",
         down=about(of_move, method.rollback_seconds) + (f" ({basis})" if measured else ""),
         automatic_rollback=about(outages.last_automatic_rollback(transitions), of_rollback),
         requested_rollback=about(outages.last_rollback(transitions), of_rollback),

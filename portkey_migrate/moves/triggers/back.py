@@ -227,7 +227,7 @@ class Rollback(_Back):
         )
         if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
             question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
-        ask(self.subjects, f"{warning} {question}".lstrip(), command, typed=bool(warning), otherwise=command)
+        ask(self.subjects, f"{warning} Apart from that: {question}" if warning else question, command, typed=bool(warning), otherwise=command)
 
     def _measure_written(self) -> str:
         """How much was written since the switchover. It is also recorded for `migrate status`. "": the app has no data."""

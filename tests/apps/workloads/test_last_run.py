@@ -45,6 +45,15 @@ def test_run_that_the_status_lacks_is_known_from_its_job():
     assert BACK.desired(cron_job(EARLY), rollback_context(lambda _: cron_job(EARLY), jobs=jobs)) == {"status.lastScheduleTime": LATE}
 
 
+def test_role_that_cannot_list_jobs_goes_by_the_status():
+    def refuse(*_):
+        raise Unreachable("jobs.batch is forbidden", status=403)
+
+    context = rollback_context(lambda _: cron_job(LATE))
+    context.systems["target"].list = refuse
+    assert BACK.desired(cron_job(EARLY), context) == {"status.lastScheduleTime": LATE}
+
+
 def test_silent_talos_may_have_made_every_run():
     assert BACK.desired(cron_job(EARLY), rollback_context(is_silent)) == {"status.lastScheduleTime": NOW}
 

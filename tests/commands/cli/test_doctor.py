@@ -204,7 +204,9 @@ def test_another_program_of_the_same_name_is_found(tmp_path: Path) -> None:
 def test_warning_is_no_problem() -> None:
     findings = [Finding("a", ok("fine")), Finding("b", warn("only one copy", "cp a b")), Finding("c", block("broken", "mend c"))]
     assert Doctor(findings[:2]).problems == []
-    assert Doctor(findings[:2]).blocks(wide=False)[-1] == Line("1 warning, no problem", prefix="! ")
+    *_, summary, next_command = Doctor(findings[:2]).blocks(wide=False)
+    assert summary == Line("1 warning, no problem", prefix="! ")
+    assert "migrate preflight" in next_command
     assert Doctor(findings).problems == Doctor(findings).names() == ["c"]
 
 

@@ -14,15 +14,14 @@ WIKI = StateLine("app/wiki", "protected", END, "Talos", "keeps all writes until 
 def test_moved_app_has_its_cluster_its_soak_in_local_time_and_its_way_back():
     assert [*in_sentences([WIKI, "Next: migrate advance"], ZoneInfo("Europe/Berlin"))] == [
         "wiki now runs on Talos (state: protected).",
-        "Use and watch it until its soak ends, on Mon 12 Jan at 14:31 CET.",
-        "To go back to K3s: migrate rollback app wiki",
+        "Its soak ends on Mon 12 Jan at 14:31 CET. To go back: migrate rollback app wiki",
         "Next: migrate advance",
     ]
 
 
 def test_several_apps_share_the_latest_soak():
     blog = StateLine("app/blog", "protected", END + timedelta(hours=1), "Talos", "is possible until K3s ends")
-    assert [*in_sentences([blog, WIKI], UTC)][1] == "Use and watch them until their soaks end, on Mon 12 Jan at 14:31 UTC."
+    assert [*in_sentences([blog, WIKI], UTC)][1] == "Their soaks end on Mon 12 Jan at 14:31 UTC."
 
 
 def test_committed_apps_each_get_the_promise_of_their_own_method():

@@ -304,7 +304,7 @@ def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home
     result = home.verify(BACK, change)
     (text,) = leftovers([SimpleNamespace(result=result)])
     assert result.message.startswith("3 files and folders")
-    assert f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. To delete only what is kept" in text
+    assert f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. To delete only these saved files" in text
     _, command = OutcomePage("rollback", APP, "prepared", 0, [text]).blocks(wide=False)
     assert (type(command), command.text) == (Command, result.fix)  # it is never folded
     assert result.fix.startswith("kubectl --context source -n notes run pm-discard")

@@ -82,7 +82,7 @@ def test_cutover_with_a_copy_takes_at_most_25_lines_and_has_ids_only_if_wide(she
     assert "░" in shell.output
     lines = shell.type(suggested(shell.type("migrate advance app notes", status=3)))
     assert "  Continue? [y/N] y" in lines
-    assert len([line for line in lines if "the lab" not in line]) <= 25, "\n".join(lines)  # as with real clusters
+    assert len(lines) <= 25, "\n".join(lines)
     assert [line for line in lines if len(line) > 80 or ":source" in line] == []
     assert any("undo-scale-to-0:source/notes" in line for line in shell.type("migrate rollback app notes -o wide"))
 

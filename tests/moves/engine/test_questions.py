@@ -101,7 +101,7 @@ def test_question_promises_only_what_the_method_guarantees(method: Method, text:
 
 @pytest.mark.parametrize(
     ("wait", "text"),
-    [(0, ""), (30, ". New connections wait for up to 30s, so some users may see errors"), (120, ". New connections wait for up to 2m")],
+    [(0, ""), (30, "; new connections wait for up to 30s, so some users may see errors"), (120, "; new connections wait for up to 2m")],
 )
 def test_question_warns_if_the_downtime_outlasts_the_wait(wait, text):
     assert fill_in("{waiting}", [], METHODS["handover"], wait=wait) == text

@@ -12,6 +12,7 @@ from portkey_migrate.core.events import StateLine
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import listed
 
+_ONE_LINE = 80  # columns
 #: By the kind, the state and the cluster that serves the users: what is said of one subject, and of several.
 _MEANINGS = {
     ("app", "prepared", "K3s"): ("is ready to move, and still runs on K3s", "are ready to move, and still run on K3s"),
@@ -32,9 +33,9 @@ def in_sentences(lines: Sequence[str], tz: tzinfo | None) -> Iterator[str]:
             yield line
         elif (group := groups.get(_key(line))) and line is group[-1]:
             yield _state(group)
-            yield from _soak(group, tz)
-            yield from [f"There is {line.idle}."] if all(other.idle for other in group) else ()
-            yield from _way_back(group) if line.runs_on == "Talos" else ()
+            sentences = [*_soak(group, tz), *(_way_back(group) if line.runs_on == "Talos" else ())]
+            together = " ".join(sentences)
+            yield from [together] if 0 < len(together) <= _ONE_LINE else sentences
 
 
 def _key(line: StateLine) -> tuple[str, str, str]:
@@ -54,8 +55,9 @@ def _state(group: Sequence[StateLine]) -> str:
 
 def _soak(group: Sequence[StateLine], tz: tzinfo | None) -> Iterator[str]:
     if ends := [line.soak_until for line in group if line.soak_until is not None]:
-        advice = "Use and watch them until their soaks end" if len(group) > 1 else "Use and watch it until its soak ends"
-        yield f"{advice}, on {max(ends).astimezone(tz):%a %-d %b at %H:%M %Z}."
+        yield f"{'Their soaks end' if len(group) > 1 else 'Its soak ends'} on {max(ends).astimezone(tz):%a %-d %b at %H:%M %Z}."
+    if all(line.idle for line in group):
+        yield f"There is {group[-1].idle}."
 
 
 def _way_back(apps: Sequence[StateLine]) -> Iterator[str]:
@@ -65,4 +67,4 @@ def _way_back(apps: Sequence[StateLine]) -> Iterator[str]:
         return
     for rollback, alike in by_rollback.items() if apps[0].state == "committed" else ():  # the question before a move has just said it
         yield f"A rollback of {_names(alike)} {rollback}." if len(by_rollback) > 1 else f"A rollback {rollback}."
-    yield f"To go back to K3s: migrate rollback app {_names(apps) if len(apps) == 1 else 'NAME'}"
+    yield f"To go back: migrate rollback app {_names(apps) if len(apps) == 1 else 'NAME'}"

@@ -53,7 +53,7 @@ class _Subject:
 class ShortProgress:
     """Turns the events of the engine into lines that stay, and lines that are replaced."""
 
-    def __init__(self, tz: tzinfo | None = None, width: int = 80, clock: Callable[[], float] = float) -> None:
+    def __init__(self, tz: tzinfo | None = None, width: int = 80, clock: Callable[[], float] = lambda: 0.0) -> None:
         """`clock` lets the times go on between two events, which can be half a minute apart."""
         self._tz, self._width, self._clock = tz, width, clock
         self._subjects: dict[str, _Subject] = {}
@@ -173,9 +173,8 @@ class ShortProgress:
             return []
         warned.append(subject.name)
         if len(warned) > 1:
-            self._unreported.setdefault(textwrap.shorten(message, _QUOTED, placeholder=" ...").removeprefix("...") or event["name"], []).append(
-                subject.name
-            )
+            first_words = textwrap.shorten(message, _QUOTED, placeholder=" ...").removeprefix("...")
+            self._unreported.setdefault(first_words or event["name"], []).append(subject.name)
             return []
         return [*self._before_this_row(subject), f"! {subject.name}  {message}"]
 

@@ -47,7 +47,7 @@ def rollback_ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, Rollbac
 def k3s_is_destroyed(snapshot: Any) -> bool:
     """Whether the disks of K3s are gone, with which it could start again. That of its last machine is enough, unless all have stopped together."""
     last = last_machine(snapshot)
-    needed = {node.id for node in snapshot.subjects if node is last or node.method == STOPPED_NODE}
+    needed = {node.id for node in snapshot.subjects if last is None or node is last or node.method == STOPPED_NODE}
     return bool(needed & snapshot.erased) or any(task.method == FREE_K3S_DISKS and snapshot.means(task, "done") for task in snapshot.subjects)
 
 

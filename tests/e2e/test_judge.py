@@ -5,9 +5,13 @@ import shutil
 import sqlite3
 from contextlib import closing
 
+import pytest
+
+from portkey_migrate.data.copy.copy_pods import deletion_of_kept
 from tests.e2e.case import CASES
 from tests.e2e.judge import Outage, unexcused
 from tests.e2e.judge.users import Answer, ask
+from tests.e2e.judge.witness import _writers_of
 from tests.e2e.site.waiting import wait_for
 
 
@@ -47,6 +51,17 @@ def test_downtime_excuses_a_failure_only_if_it_outlasts_the_wait():
     assert unexcused(failed, [Outage(100, 104, wait=30)]) == failed
     assert unexcused(failed, [Outage(100, 128, wait=30)]) == [refused, forgotten]
     assert unexcused(failed, [Outage(100, 130, wait=30)]) == []
+
+
+@pytest.mark.parametrize(("deleted", "writers"), [(".portkey-migrate-kept-pm-ee0a-7.tar", []), ("orders.tar", ["pm-discard"])])
+def test_pod_that_deletes_is_a_writer_unless_it_deletes_only_kept_files(tmp_path, deleted, writers):
+    """A real Pod ends too soon to be seen each time, so the folder has the files of its process in /proc."""
+    (tmp_path / "mountinfo").write_text("1 0 0:1 / /etc/hostname rw\n2 0 0:1 /attic/var/storage/pvc-1_queue_queue /volume rw\n")
+    (tmp_path / "cmdline").write_text("".join(f"{word}\0" for word in deletion_of_kept(deleted)))
+    (tmp_path / "exe").symlink_to("/usr/bin/find")
+    (tmp_path / "root/etc").mkdir(parents=True)
+    (tmp_path / "root/etc/hostname").write_text("pm-discard\n")
+    assert [writer.pod for writer, _path in _writers_of(tmp_path)] == writers
 
 
 def test_judge_notices_a_status_and_a_guard_that_users_contradict(case, tmp_path):

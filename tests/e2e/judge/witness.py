@@ -12,6 +12,8 @@ from tests.e2e.site.waiting import Repeated
 #: The folder of a volume of local-path: the machine's folder, and at the end the namespace and the claim.
 VOLUME_FOLDER = re.compile(r"/([^/]+)/var/.*/(pvc-[0-9a-f-]+)_([^_/]+)_([^/]+)")
 HELPER_PREFIX = "pm-"
+#: This command runs beside the app on purpose. It can delete only the files that a copy has kept, which the app does not know.
+DELETES_KEPT_FILES = re.compile(r"find /volume -maxdepth 1 -name \.portkey-migrate-kept-\S+ -delete")
 
 
 class Writer(NamedTuple):
@@ -33,6 +35,11 @@ def _writers_of(process):
         return []  # only containers have this mount
     if re.search("crun|runc", (process / "exe").readlink().name) or any("/lib/kubelet" in mount[4] for mount in mounts):
         return []  # a container that is being created has the mounts of its node for a moment, with the volumes of all Pods
+    command = (process / "cmdline").read_text(errors="replace").replace("\0", " ").strip()
+    if not command:
+        raise ProcessLookupError  # it is starting or ending, so the next look decides
+    if DELETES_KEPT_FILES.fullmatch(command):
+        return []
     pod = (process / "root" / "etc" / "hostname").read_text().strip()
     folders = ((VOLUME_FOLDER.search(mount[3]), f"{process}/root{mount[4]}") for mount in mounts if mount[5].startswith("rw"))
     return [(Writer(pod, folder[1], folder[2], f"{folder[3]}/{folder[4]}"), path) for folder, path in folders if folder]

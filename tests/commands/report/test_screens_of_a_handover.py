@@ -17,6 +17,7 @@ from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving, status_page
+from portkey_migrate.commands.report.status.serving import k3s_is_destroyed
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.core.errors import Blocked, FailedMove, LogExcerpt, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.core.hints import Hint, LookAtPod
@@ -359,6 +360,14 @@ def test_last_server_that_has_kept_its_disk_can_start_k3s_without_an_erased_agen
     nodes = [Subject("node", f"metal{number}", "joined", 1, method, since=now + timedelta(seconds=number)) for number in range(2)]
     facts, _ = _facts(replace(snapshot, subjects=[*snapshot.subjects, *nodes], erased={"node/metal0"}), now)
     assert facts["back"] == back
+
+
+def test_any_erased_disk_counts_while_no_last_machine_is_known(snapshots, now):
+    snapshot = snapshots["handover-in-the-soak"]()
+    nodes = [Subject("node", name, state, 1, "convert", since=now) for name, state in (("metal0", "drained"), ("metal1", "joined"))]
+    snapshot = replace(snapshot, subjects=[*snapshot.subjects, *nodes])
+    assert not k3s_is_destroyed(snapshot)
+    assert k3s_is_destroyed(replace(snapshot, erased={"node/metal1"}))
 
 
 def test_committed_app_does_not_advise_to_finish_while_a_phase_is_open(snapshots, now):

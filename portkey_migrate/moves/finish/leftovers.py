@@ -61,15 +61,19 @@ def other_contents(context: Context, namespace: str, removed: Iterable[Ref]) -> 
         *(
             f"{kind} {metadata['name']}"
             for kind, metadata in objects
-            if (kind, metadata["name"]) not in ignored and not (kind in ("Pod", "EndpointSlice") and _ends_with_its_owner(metadata))
+            if (kind, metadata["name"]) not in ignored and not _ends_with_its_owner(metadata)
         ),
         *(f"{resource} that `migrate` may not list" for resource in contents["forbidden"]),
     ]
 
 
 def _ends_with_its_owner(metadata: Fields) -> bool:
-    """Any other owner is listed itself."""
-    return any(owner["kind"] in ("ReplicaSet", "Service") for owner in metadata.get("ownerReferences") or ())
+    """Whether Kubernetes deletes the object with a part of a stand-in, as it does the CiliumEndpoint of a Pod.
+
+    These owners are in the same namespace, so one that stays is listed itself.
+    """
+    owners = {owner["kind"] for owner in metadata.get("ownerReferences") or ()}
+    return bool(owners) and owners <= {"ReplicaSet", "Pod", "Service"}
 
 
 class DiscardKeptFiles(Step):

@@ -5,6 +5,7 @@
 
 import json
 import math
+import re
 import time
 from datetime import datetime
 from typing import NamedTuple
@@ -48,6 +49,12 @@ def announced_restarts(history):
     for commit in (transition for transition in transitions if transition["reaches"] == "committed" and transition["outcome"] == "done"):
         if any(row["name"].startswith("confirm") for row in commit["rows"]):
             yield commit["subject"].removeprefix("app/"), datetime.fromisoformat(commit["begun"]).timestamp()
+
+
+def _fills_its_quota(workload, refusal):
+    """Whether all Pods of the workload run within a quota that is exactly full. It refuses one Pod more, but would admit a replacement."""
+    is_full = re.search(r"exceeded quota: .*, used: ([^\s,]+=[1-9]\w*), limited: \1$", refusal)
+    return bool(is_full) and workload["status"].get("readyReplicas") == workload["spec"]["replicas"]
 
 
 def _what_it_says(url):
@@ -114,8 +121,8 @@ class Judge:
                 ]
                 pod = {"metadata": {**template["metadata"], "generateName": f"{name}-"}, "spec": {**template["spec"], "volumes": volumes}}
                 response = cluster.request("POST", f"/api/v1/namespaces/{namespace}/pods?dryRun=All", pod)
-                if not response.ok:
-                    yield f"blocked Pods: {namespace}/{name} gets no Pod on {cluster.name}: {json.loads(response.text)['message']}"
+                if not response.ok and not _fills_its_quota(workload, refusal := json.loads(response.text)["message"]):
+                    yield f"blocked Pods: {namespace}/{name} gets no Pod on {cluster.name}: {refusal}"
 
     def faults(self, outages, clusters):
         """Everything that was wrong so far, one sentence each. The words before the colon name the kind of fault."""

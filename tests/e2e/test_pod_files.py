@@ -109,10 +109,10 @@ def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(case):
 
 
 def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
-    """Each Pod has a data folder of its own in the claim, which no look into a Pod shows."""
+    """Each Pod has a data folder of its own in the claim. It is named after the UID, because a check finds one with the name of the Pod."""
     manifests = [*yaml.safe_load_all((CASES / "database-beside-its-claim.yaml").read_text())]
     manifests[2]["spec"]["template"]["spec"]["containers"][0]["env"] += [
-        {"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}},
+        {"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.uid"}}},
         {"name": "PGDATA", "value": "/var/lib/postgres/data/$(POD)"},
     ]
     case.source.kubectl("apply", "--filename=-", stdin=yaml.safe_dump_all(manifests))

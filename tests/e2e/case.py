@@ -139,6 +139,7 @@ class Case(Operator):
             cluster.request("DELETE", "/api/v1/persistentvolumes")
             cluster.request("DELETE", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/portkey-migrate")
             cluster.request("DELETE", "/api/v1/namespaces/kube-system/secrets/portkey-migrate-journal")
+            cluster.kubectl("delete", "clusterrolebinding/operator", "clusterrole/portkey-migrate", "--ignore-not-found")
             # The fence of an app outlives its namespace, and would block the next app of that name.
             for resource in ("validatingadmissionpolicybindings", "validatingadmissionpolicies"):
                 cluster.request("DELETE", f"/apis/admissionregistration.k8s.io/v1/{resource}")

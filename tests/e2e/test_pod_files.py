@@ -155,19 +155,15 @@ def test_role_of_an_earlier_release_moves_an_app_and_names_what_is_not_measured(
     case.deploy("data-in-empty-dir.yaml")
     case.init()
     case.use_printed_roles()
-    try:
-        refusal(case, "advance app pantry -y")
-        for cluster in case.clusters:
-            role = cluster.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/portkey-migrate")
-            cluster.kubectl("replace", "--filename=-", stdin=json.dumps(role).replace("pods/exec", "pods/nothing"))
-        for command in ("advance app pantry --to protected", "rollback app pantry"):
-            output = case.migrate(command, answer=lambda _: "y")
-            assert "These files end with their Pod: pantry/pantry:/data (emptyDir, size unknown)." in output
-            assert "Not measured, and lost if outside of persistent volumes: container web of pantry/pantry" in output
-        assert case.served_by(PANTRY) == "attic"
-    finally:
-        for cluster in case.clusters:
-            cluster.kubectl("delete", "clusterrolebinding/operator", "clusterrole/portkey-migrate")
+    refusal(case, "advance app pantry -y")
+    for cluster in case.clusters:
+        role = cluster.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/portkey-migrate")
+        cluster.kubectl("replace", "--filename=-", stdin=json.dumps(role).replace("pods/exec", "pods/nothing"))
+    for command in ("advance app pantry --to protected", "rollback app pantry"):
+        output = case.migrate(command, answer=lambda _: "y")
+        assert "These files end with their Pod: pantry/pantry:/data (emptyDir, size unknown)." in output
+        assert "Not measured, and lost if outside of persistent volumes: container web of pantry/pantry" in output
+    assert case.served_by(PANTRY) == "attic"
 
 
 @pytest.fixture

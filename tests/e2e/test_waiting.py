@@ -25,6 +25,11 @@ APART = """\
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: wiki}}, topologyKey: kubernetes.io/hostname}]
       containers:"""
+# A login for each request can take the wiki as long as the time between two requests. It then falls behind without any move, and the requests
+# that it has accepted end with its Pod. The callers of the first test are the ones that open a connection to PostgreSQL for each request.
+KEEP_CONNECTION = """\
+        env:
+        - {name: KEEP_CONNECTION, value: "yes"}"""
 
 
 @pytest.fixture(autouse=True)
@@ -144,6 +149,7 @@ def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
 
 
 def test_users_only_wait_for_an_app_that_needs_its_database_and_avoids_its_own_labels(case):
-    case.source.kubectl("apply", "--filename=-", stdin=(CASES / "wiki.yaml").read_text().replace("      containers:", APART, 1))
+    manifest = (CASES / "wiki.yaml").read_text().replace("      containers:", APART, 1).replace("        env:", KEEP_CONNECTION, 1)
+    case.source.kubectl("apply", "--filename=-", stdin=manifest)
     prepare(case, "wiki")
     assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, RATE)})] == []

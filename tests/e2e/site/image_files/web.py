@@ -12,6 +12,7 @@
     GET /...       repeats the path and $SAYS
 
 With $PASSWORD, the app answers 401 to each request that does not have it in the header Authorization.
+With $KEEP_CONNECTION, it uses one connection to PostgreSQL until that fails. Otherwise it opens one for each request.
 
 Each answer names the node in $NODE_NAME. After SIGTERM the app serves for $DRAIN seconds more.
 """
@@ -28,7 +29,6 @@ import time
 import urllib.request
 import uuid
 import zlib
-from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
@@ -65,15 +65,21 @@ class Sqlite:
 
 class Postgres:
     def __init__(self, url):
-        self.url = url
+        self.url, self.connection = url, None
 
     def run(self, statement, *values):
         import psycopg2
 
-        with closing(psycopg2.connect(self.url, connect_timeout=30)) as connection, connection, connection.cursor() as cursor:
-            cursor.execute("create table if not exists ids (id text primary key)")
-            cursor.execute(statement, values)
-            return [key for (key,) in cursor]
+        if not self.connection or self.connection.closed:
+            self.connection = psycopg2.connect(self.url, connect_timeout=30)
+        try:
+            with self.connection, self.connection.cursor() as cursor:
+                cursor.execute("create table if not exists ids (id text primary key)")
+                cursor.execute(statement, values)
+                return [key for (key,) in cursor]
+        finally:
+            if not setting("KEEP_CONNECTION"):
+                self.connection.close()
 
     def save(self, key):
         self.run("insert into ids values (%s) returning id", key)

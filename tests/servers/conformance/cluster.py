@@ -10,16 +10,14 @@ from __future__ import annotations
 import base64
 import http.client
 import json
-import socket
 import ssl
 import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from itertools import islice
+from contextlib import ExitStack
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
@@ -27,6 +25,7 @@ from typing import Any, Self
 import trustme
 
 from tests.lab.contract.client import HANG
+from tests.support.ports import reserve_port
 
 WEAK = "system:serviceaccount:default:weak"
 _READY_WITHIN = 300.0
@@ -43,6 +42,7 @@ class Supervisor:
         command = [sys.executable, "-S", "-E", str(Path(__file__).with_name("supervisor.py"))]
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self._lock = threading.Lock()
+        self._ports = ExitStack()
         self.pids: dict[str, int] = {}
         self.pid = self._process.pid
         self.folder = Path(self._read_reply()["folder"])
@@ -52,6 +52,9 @@ class Supervisor:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
         self.close()
+
+    def reserve_port(self) -> int:
+        return reserve_port(self._ports)
 
     def start(self, name: str, argv: list[str]) -> None:
         self.pids[name] = self._request({"start": name, "argv": argv})["pid"]
@@ -67,6 +70,7 @@ class Supervisor:
         if self._process.stdin is not None and not self._process.stdin.closed:
             self._process.stdin.close()
         self._process.wait(30)
+        self._ports.close()
         if self._process.stdout is not None:
             self._process.stdout.close()
 
@@ -83,19 +87,6 @@ class Supervisor:
         if not line:
             raise NotReady("the supervisor of the servers has ended")
         return dict(json.loads(line))
-
-
-def _free_ports() -> Iterator[int]:
-    """Ports below those that the kernel gives to outgoing connections, one of which could take a port while its server starts.
-
-    This process keeps the UDP port of the same number, so that no other test chooses it.
-    """
-    for port in range(20000, 32768):
-        with suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as reservation:
-            reservation.bind(("127.0.0.1", port))
-            socket.create_server(("127.0.0.1", port)).close()
-            reservation.detach()
-            yield port
 
 
 def _signing_key(folder: Path) -> Path:
@@ -135,7 +126,7 @@ class Cluster:
             return list(pool.map(lambda name: cls.start(supervisor, programs, name, controllers=controllers), names))
 
     def _start_servers(self) -> None:
-        client, peer, self.port = islice(_free_ports(), 3)
+        client, peer, self.port = (self.supervisor.reserve_port() for _ in range(3))
         key = _signing_key(self.folder)
         tokens, policy = self.folder / "tokens.csv", self.folder / "audit-policy.yaml"
         tokens.write_text(f'{self.admin_token},admin,admin,"system:masters"\n{self.weak_token},{WEAK},weak\n')

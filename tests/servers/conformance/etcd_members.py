@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import socket
 import time
 import urllib.error
 import urllib.request
@@ -36,7 +35,7 @@ class RealEtcd:
 
     def reserve(self, name: str) -> None:
         """Chooses the ports of a new member."""
-        self.ports[name] = _free_port(), _free_port()
+        self.ports[name] = self.supervisor.reserve_port(), self.supervisor.reserve_port()
 
     def address(self, name: str) -> str:
         return f"http://127.0.0.1:{self.ports[name][1]}"
@@ -102,8 +101,3 @@ class RealEtcd:
             if leads:
                 return str(leads[0])
         return ""
-
-
-def _free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])

@@ -4,28 +4,23 @@ from __future__ import annotations
 
 import json
 import shutil
-import socket
 import subprocess
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.support.ports import reserve_port
+
 
 def get(address: str) -> bytes:
     with urllib.request.urlopen(address, timeout=5) as reply:  # noqa: S310 - the address of a fixture
         return bytes(reply.read())
-
-
-def free_port() -> int:
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return int(one.getsockname()[1])
 
 
 @contextmanager
@@ -49,17 +44,23 @@ def running(folder: Path, health: str, *command: str) -> Iterator[None]:
 
 
 @pytest.fixture
-def ntfy(tmp_path: Path) -> Iterator[str]:
+def new_address() -> Iterator[Callable[[], str]]:
+    with ExitStack() as stack:
+        yield lambda: f"127.0.0.1:{reserve_port(stack)}"
+
+
+@pytest.fixture
+def ntfy(tmp_path: Path, new_address: Callable[[], str]) -> Iterator[str]:
     """The address of the server, without the scheme."""
-    address = f"127.0.0.1:{free_port()}"
+    address = new_address()
     options = ["--config", "/dev/null", "--listen-http", address, "--base-url", f"http://{address}", "--cache-file", str(tmp_path / "cache.db")]
     with running(tmp_path, f"http://{address}/v1/health", "ntfy", "serve", *options):
         yield address
 
 
 @pytest.fixture
-def alertmanager(tmp_path: Path) -> Iterator[str]:
-    address = f"127.0.0.1:{free_port()}"
+def alertmanager(tmp_path: Path, new_address: Callable[[], str]) -> Iterator[str]:
+    address = new_address()
     config = tmp_path / "alertmanager.yml"
     config.write_text(json.dumps({"route": {"receiver": "nobody"}, "receivers": [{"name": "nobody"}]}))
     options = [f"--config.file={config}", f"--storage.path={tmp_path}", f"--web.listen-address={address}", "--cluster.listen-address="]

@@ -20,6 +20,7 @@ import pytest
 
 from portkey_migrate.systems.kube import certificates
 from portkey_migrate.traffic.relays import haproxy
+from tests.support.ports import reserve_port
 
 pytestmark = [pytest.mark.world("subprocess", "network", "sleep"), pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")]
 
@@ -57,9 +58,8 @@ class Service(socketserver.StreamRequestHandler):
         self.wfile.write(self.rfile.read())
 
 
-def free_port():
-    with socket.create_server((RELAY, 0)) as listening:
-        return listening.getsockname()[1]
+class Server(socketserver.ThreadingTCPServer):
+    allow_reuse_address = True  # the test before has used the same ports
 
 
 def retries(number):
@@ -73,9 +73,9 @@ class Site:
         self.names = socketserver.UDPServer((ENTRANCE, 0), Names)
         self.names.ignored = 0  # the number of the next queries that get no answer
         self.dns = self.serve(self.names)
-        self.ports = [self.serve(socketserver.ThreadingTCPServer((WEB, 0), Service)) for _ in range(2)]
-        self.serve(socketserver.ThreadingTCPServer((DATABASE, self.ports[0]), Service))
-        self.node_port, self.status = free_port(), free_port()
+        self.ports = [self.serve(Server((WEB, reserve_port(stack)), Service)) for _ in range(2)]
+        self.serve(Server((DATABASE, self.ports[0]), Service))
+        self.node_port, self.status = reserve_port(stack), reserve_port(stack)
         self.processes = {}
 
     def serve(self, server):
@@ -91,7 +91,7 @@ class Site:
         (folder / "resolv.conf").write_text("nameserver 10.0.0.10\nsearch pm-entrance.svc.home.example svc.home.example home.example\n")
         changes = {
             haproxy.FOLDER: str(folder),
-            haproxy.PAUSE: f"{address}:{free_port()}",
+            haproxy.PAUSE: f"{address}:{reserve_port(self.stack)}",
             "parse-resolv-conf": f"nameserver test {ENTRANCE}:{self.dns}",
             "/etc/resolv.conf": str(folder / "resolv.conf"),
             f"bind :{haproxy.ENTRANCE_PORT}": f"bind :{self.node_port}",
@@ -262,7 +262,7 @@ def test_a_relay_tries_an_entrance_whose_last_check_has_failed(site):
 
 def test_a_relay_takes_the_detour_if_no_node_that_it_knows_has_an_entrance(site):
     site.entrance()
-    site.relay(node_ports=(free_port(), site.node_port))
+    site.relay(node_ports=(reserve_port(site.stack), site.node_port))
     assert site.call(site.ports[0], b"text").endswith(b"text")
     site.wait_for_status(RELAY, b"200")
 
@@ -270,7 +270,7 @@ def test_a_relay_takes_the_detour_if_no_node_that_it_knows_has_an_entrance(site)
 @pytest.mark.parametrize("is_known", [True, False], ids=["checks-have-failed", "checks-fail-meanwhile"])
 def test_a_connection_waits_while_no_entrance_runs(site, is_known):
     late_choice = {} if is_known else {"nbsrv(checked) eq 0": "always_false"}
-    site.relay(node_ports=(free_port(), site.node_port), next_check="200ms", changes=retries(120) | late_choice)
+    site.relay(node_ports=(reserve_port(site.stack), site.node_port), next_check="200ms", changes=retries(120) | late_choice)
     site.wait_for_status(RELAY, b"503")
     with ThreadPoolExecutor() as threads:
         answer = threads.submit(site.call, site.ports[0], b"text")
@@ -375,7 +375,7 @@ def test_a_request_is_not_repeated_if_the_app_dies_after_reading_it(site):
 @pytest.mark.parametrize("limit", ["WAITING_FOR_ONE", "WAITING_FOR_ALL"])
 def test_waiting_connections_leave_room_for_other_apps(site, monkeypatch, limit):
     monkeypatch.setattr(haproxy, limit, 3)
-    site.ports.append(closed := free_port())
+    site.ports.append(closed := reserve_port(site.stack))
     site.entrance()
     site.relay("pm-to-database")
     site.relay(at=OTHER_RELAY)

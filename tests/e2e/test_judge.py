@@ -53,12 +53,20 @@ def test_downtime_excuses_a_failure_only_if_it_outlasts_the_wait():
     assert unexcused(failed, [Outage(100, 130, wait=30)]) == []
 
 
-@pytest.mark.parametrize(("deleted", "writers"), [(".portkey-migrate-kept-pm-ee0a-7.tar", []), ("orders.tar", ["pm-discard"])])
-def test_pod_that_deletes_is_a_writer_unless_it_deletes_only_kept_files(tmp_path, deleted, writers):
+@pytest.mark.parametrize(
+    ("command", "writers"),
+    [
+        (deletion_of_kept(".portkey-migrate-kept-pm-ee0a-7.tar"), []),
+        (deletion_of_kept("orders.tar"), ["pm-discard"]),
+        (["/usr/bin/crun", "--cgroup-manager=disabled", "create"], []),
+        (["runc", "init"], []),
+        (["sh", "-c", "/usr/bin/crun --version"], ["pm-discard"]),
+    ],
+)
+def test_process_with_a_volume_is_a_writer_unless_it_creates_its_container_or_deletes_only_kept_files(tmp_path, command, writers):
     """A real Pod ends too soon to be seen each time, so the folder has the files of its process in /proc."""
     (tmp_path / "mountinfo").write_text("1 0 0:1 / /etc/hostname rw\n2 0 0:1 /attic/var/storage/pvc-1_queue_queue /volume rw\n")
-    (tmp_path / "cmdline").write_text("".join(f"{word}\0" for word in deletion_of_kept(deleted)))
-    (tmp_path / "exe").symlink_to("/usr/bin/find")
+    (tmp_path / "cmdline").write_text("".join(f"{word}\0" for word in command))
     (tmp_path / "root/etc").mkdir(parents=True)
     (tmp_path / "root/etc/hostname").write_text("pm-discard\n")
     assert [writer.pod for writer, _path in _writers_of(tmp_path)] == writers

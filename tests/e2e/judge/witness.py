@@ -15,6 +15,9 @@ HELPER_PREFIX = "pm-"
 #: This command runs beside the app on purpose. It can delete only the files that a copy has kept, which the app does not know.
 DELETES_KEPT_FILES = re.compile(r"find /volume -maxdepth 1 -name \.portkey-migrate-kept-\S+ -delete")
 
+#: The runtime has the volumes of a container before it starts the program. Only its command tells it: crun runs from a mount whose path is `/`.
+CREATES_A_CONTAINER = re.compile(r"(\S*/)?(crun|runc) ")
+
 
 class Writer(NamedTuple):
     pod: str
@@ -33,12 +36,12 @@ def _writers_of(process):
     mounts = [line.split() for line in (process / "mountinfo").read_text().splitlines()]
     if not any(mount[4] == "/etc/hostname" for mount in mounts):
         return []  # only containers have this mount
-    if re.search("crun|runc", (process / "exe").readlink().name) or any("/lib/kubelet" in mount[4] for mount in mounts):
+    if any("/lib/kubelet" in mount[4] for mount in mounts):
         return []  # a container that is being created has the mounts of its node for a moment, with the volumes of all Pods
     command = (process / "cmdline").read_text(errors="replace").replace("\0", " ").strip()
     if not command:
         raise ProcessLookupError  # it is starting or ending, so the next look decides
-    if DELETES_KEPT_FILES.fullmatch(command):
+    if CREATES_A_CONTAINER.match(command) or DELETES_KEPT_FILES.fullmatch(command):
         return []
     pod = (process / "root" / "etc" / "hostname").read_text().strip()
     folders = ((VOLUME_FOLDER.search(mount[3]), f"{process}/root{mount[4]}") for mount in mounts if mount[5].startswith("rw"))

@@ -103,7 +103,7 @@ def faults(case, app, clients, moving=move):
                 stack.callback(user.stop)
             output = action(case, app)
         downtimes = case.downtimes()
-        if "New connections waited up to" not in output and "That is over connection-wait" not in output:
+        if "That is within connection-wait" not in output and "That is over connection-wait" not in output:
             yield f"{action.__name__} of {app} does not say that connections waited"
         for name, user in users.items():
             who, longest = f"{action.__name__} of {app}, {name}", max(answer.ended - answer.sent for answer in user.answers)

@@ -166,7 +166,7 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
 @pytest.mark.parametrize(
     ("seconds", "wait", "said"),
     [
-        (7.0, 30.0, ["is up again after 7s; requests waited that long"]),
+        (7.0, 30.0, ["is up again after 7s; requests probably only waited"]),
         (31.0, 30.0, ["is up again after 31s", "That is over connection-wait (30s): requests may have failed"]),
         (7.0, 0.0, ["is up again after 7s"]),
     ],

@@ -16,10 +16,10 @@ def outage(seconds: float, limit: float) -> str:
 
 
 def waited(seconds: float, limit: float) -> str:
-    """What new connections felt of a downtime. Nothing measures them, and an app needs a moment to answer all that have waited."""
+    """What new connections felt of a downtime. Nothing measures them, and on busy machines they can fail within the limit too."""
     if seconds > limit:
         return f"That is over connection-wait ({duration(limit)}): requests may have failed"
-    return f"New connections waited up to about {outage(seconds, limit)}"
+    return f"That is within connection-wait ({duration(limit)}): requests probably only waited"
 
 
 def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float, verb: str = "has") -> str:

@@ -161,7 +161,7 @@ class ShortProgress:
         if wait and seconds > wait:
             lines.append(words.waited(seconds, wait))
         elif wait:
-            lines[0] += "; requests waited that long"
+            lines[0] += "; requests probably only waited"
         return [*self._finished(subject), *(f"▏ {subject.name}  {line}" for line in lines)]
 
     # ---- lines ----

@@ -104,7 +104,7 @@ def faults(case, app, clients, moving=move):
             output = action(case, app)
         downtimes = case.downtimes()
         if "That is within connection-wait" not in output and "That is over connection-wait" not in output:
-            yield f"{action.__name__} of {app} does not say that connections waited"
+            yield f"{action.__name__} of {app} does not compare the downtime with connection-wait"
         for name, user in users.items():
             who, longest = f"{action.__name__} of {app}, {name}", max(answer.ended - answer.sent for answer in user.answers)
             failed = [answer for answer in user.answers if answer.status != 200]
@@ -145,11 +145,13 @@ def test_users_and_callers_of_sqlite_and_postgres_only_wait(case):
             stack.callback(outsider.stop)
         found = [*faults(case, "notes", of_notes, move_with_a_kill)]
         found += [f"admitted to {place}" for outsider in outsiders for place in outsider.admissions()]
-    assert [*found, *faults(case, "postgres", of_postgres)] == []
+    found += faults(case, "postgres", of_postgres)
+    assert not found, "\n".join(found)  # pytest would cut the list off, and with it a lost write
 
 
 def test_users_only_wait_for_an_app_that_needs_its_database_and_avoids_its_own_labels(case):
     manifest = (CASES / "wiki.yaml").read_text().replace("      containers:", APART, 1).replace("        env:", KEEP_CONNECTION, 1)
     case.source.kubectl("apply", "--filename=-", stdin=manifest)
     prepare(case, "wiki")
-    assert [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, RATE)})] == []
+    found = [*faults(case, "wiki", {"user": lambda address: User("http://wiki.home.arpa/", address, RATE)})]
+    assert not found, "\n".join(found)

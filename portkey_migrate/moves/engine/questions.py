@@ -97,14 +97,19 @@ def fill_in(question: str, transitions: Sequence[Transition], method: Method, re
     if measured and measured[-1]["value"] >= (of_move or 0.0):
         of_move, basis = measured[-1]["value"], measured[-1][EXPECTED_DOWNTIME]
     of_rollback = method.rollback_seconds if of_move is None or method.outage_task else of_move  # a rollback has the steps of the move
-    may_fail = ", so some users may see errors" if (of_move or method.rollback_seconds) >= wait else ""
     return question.format(
-        waiting=f"; new connections wait for up to {duration(wait)}{may_fail}" if wait else "",
+        waiting=waiting(of_move or method.rollback_seconds, wait),
         down=about(of_move, method.rollback_seconds) + (f" ({basis})" if measured else ""),
         automatic_rollback=about(outages.last_automatic_rollback(transitions), of_rollback),
         requested_rollback=about(outages.last_rollback(transitions), of_rollback),
         rollback_keeps=rollback_keeps(method),
     )
+
+
+def waiting(downtime: float, wait: float) -> str:
+    """The end of a sentence about an expected downtime; "" if no connection waits."""
+    may_fail = ", so some users may see errors" if downtime >= wait else ""
+    return f"; new connections wait for up to {duration(wait)}{may_fail}" if wait else ""
 
 
 def rollback_keeps(method: Method) -> str:

@@ -12,7 +12,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
-from portkey_migrate.moves.engine.questions import about, rounded
+from portkey_migrate.moves.engine.questions import about, rounded, waiting
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
 
@@ -27,9 +27,18 @@ _PLACES = {"same-volume": " (same volume)", "same-files": " (same files)", "copi
 
 
 def rollback_question(
-    subject: Subject, written: str, transitions: Sequence[Transition], started_rows: Sequence[tuple[Transition, Row]], method: Method, possible: str
+    subject: Subject,
+    written: str,
+    transitions: Sequence[Transition],
+    started_rows: Sequence[tuple[Transition, Row]],
+    method: Method,
+    possible: str,
+    wait: float = 0.0,
 ) -> str:
-    """The question. `written`: the result of the measurement. `possible`: what the check `rollback-is-possible` has found."""
+    """The question. `written`: the result of the measurement. `possible`: what the check `rollback-is-possible` has found.
+
+    `wait`: the seconds for which connections wait.
+    """
     if method.guarantee.writes == "none":
         data = "It has no data to keep."
     else:
@@ -39,12 +48,12 @@ def rollback_question(
         data = f"Written since the switchover{since}: {written or 'not measured'}. {writes}"
     measured = outages.last_rollback(transitions)
     if measured is None and not method.outage_task and (of_move := outages.last_move(transitions)) is not None:
-        downtime = f"about {rounded(of_move)}, as in its move"  # a rollback has the same steps
+        seconds, downtime = of_move, f"about {rounded(of_move)}, as in its move"  # a rollback has the same steps
     else:
-        downtime = about(measured, method.rollback_seconds)
+        seconds, downtime = measured or method.rollback_seconds, about(measured, method.rollback_seconds)
     return (
         f"{subject.name} stops on Talos and starts on K3s. "
-        f"Expected downtime: {downtime}. {data} "
+        f"Expected downtime: {downtime}{waiting(seconds, wait)}. {data} "
         f"{f'K3s can take it back: {possible}. ' if possible else ''}"
         f"{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
     )

@@ -222,8 +222,10 @@ class Rollback(_Back):
     def _ask_about_app(self, warning: str) -> None:
         transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
         amount, command = self._measure_written(), f"migrate rollback {arguments(self.subject.id)}"
+        relays = self._context.inventory.relays if self._context.inventory is not None else ()
+        wait = self.subjects.plan.connection_wait if any(relay.services for relay in relays) else 0.0
         question = work_by_hand(self._context) + rollback_question(
-            self.subject, amount, transitions, started_rows, self.method, self._source_is_ready
+            self.subject, amount, transitions, started_rows, self.method, self._source_is_ready, wait
         )
         if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
             question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"

@@ -181,6 +181,13 @@ def test_first_rollback_is_expected_to_take_as_long_as_the_move() -> None:
     assert "Expected downtime: about 10s, as in its move." in question
 
 
+@pytest.mark.parametrize(("seconds", "warning"), [(8, ""), (33, ", so some users may see errors")])
+def test_rollback_question_names_the_wait_and_warns_if_the_downtime_reaches_it(seconds, warning):
+    move = replace(_move(1, "forward", 0), down_from=NOW, down_to=NOW + timedelta(seconds=seconds))
+    question = rollback_question(Subject("app", "notes", "protected", 7, "copy"), "", [move], [], METHODS["copy"], "", 30.0)
+    assert f"as in its move; new connections wait for up to 30s{warning}. " in question
+
+
 def test_rollback_question_of_an_app_without_data_names_no_writes() -> None:
     question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), METHODS["singleton"], "")
     assert question == (

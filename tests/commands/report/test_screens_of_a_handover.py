@@ -334,7 +334,15 @@ def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetim
     facts, ended = facts_with(metal0="installed", metal1="installed")
     why = "K3s has ended with metal1"
     assert facts["rollback"] == f"No rollback is possible since 14:02:07: {why}; first `migrate rollback node metal1`"
-    assert (facts["back"], ended) == ("after metal1 was rolled back", {"at": "2026-11-24T14:02:07.000Z", "why": why})
+    assert (facts["back"], ended) == ("after metal1 is rolled back", {"at": "2026-11-24T14:02:07.000Z", "why": why})
+
+
+def test_app_without_data_needs_the_last_machine_of_k3s_too(snapshots, now):
+    """The journal's reader leaves out the past of such an app."""
+    snapshot = snapshots["handover-in-the-soak"]()
+    node = Subject("node", "metal0", "installed", 1, "convert", since=now)
+    facts, ended = _facts(replace(snapshot, subjects=[*snapshot.subjects, node], past={}), now)
+    assert (facts["back"], ended["why"]) == ("after metal0 is rolled back", "K3s has ended with metal0")
 
 
 def test_rollback_of_a_machine_is_not_advised_after_its_k3s_disk_was_erased(snapshots, now):
@@ -354,7 +362,7 @@ def test_app_can_return_after_one_of_two_machines_was_erased(snapshots, now):
     assert facts["back"] == "with migrate rollback"
 
 
-@pytest.mark.parametrize(("method", "back"), [("convert", "after metal1 was rolled back"), (STOPPED_NODE, "not possible")])
+@pytest.mark.parametrize(("method", "back"), [("convert", "after metal1 is rolled back"), (STOPPED_NODE, "not possible")])
 def test_last_server_that_has_kept_its_disk_can_start_k3s_without_an_erased_agent(snapshots, now, method, back):
     snapshot = snapshots["handover-in-the-soak"]()
     nodes = [Subject("node", f"metal{number}", "joined", 1, method, since=now + timedelta(seconds=number)) for number in range(2)]

@@ -124,7 +124,7 @@ def test_rollback_is_possible_until_the_last_machine_leaves_k3s(page_of: Callabl
     snapshot = replace(snapshot, subjects=[subject for subject in snapshot.subjects if subject.id != "task/free-k3s-disks"])
     with_disks = team_page.build(snapshot, plan, now=status_page.newest(snapshot), state_folder="state/", tz=DUBAI)
     assert with_disks.rollback == ("No app can be rolled back now, because metal0 was the last node of K3s. Roll back metal0 first.",)
-    assert {app.back for app in with_disks.apps} == {"after metal0 was rolled back"}
+    assert {app.back for app in with_disks.apps} == {"after metal0 is rolled back"}
     assert (finished.users.headline, finished.users.next) == ("All apps have moved, and none is down", ())
 
 

@@ -33,10 +33,10 @@ def rollback_ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, Rollbac
     """By app. `guard`: what `migrate guard` has found."""
     last, out = last_machine(snapshot), {}
     for subject in snapshot.subjects:
-        past = snapshot.past.get(subject.id)
-        if past is None or subject.serves != "target" or snapshot.means(subject, "one_way") or snapshot.finish:
+        if subject.kind != "app" or subject.serves != "target" or snapshot.means(subject, "one_way") or snapshot.finish:
             continue
-        at, why = guard.why_ended(subject.id, past.moves) if guard is not None and not snapshot.untrusted else ("", "")
+        past = snapshot.past.get(subject.id)  # an app without data has none, but it needs K3s too
+        at, why = guard.why_ended(subject.id, past.moves) if past is not None and guard is not None and not snapshot.untrusted else ("", "")
         if last is not None and (k3s_is_destroyed(snapshot) or subject.strategy != ALL_AT_ONCE):
             out[subject.id] = RollbackEnd(_left_at(snapshot, last), f"K3s has ended with {last.name}", last.name, k3s_is_destroyed(snapshot))
         elif at:
@@ -125,7 +125,7 @@ def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransiti
     if serves == "Talos":
         how = "with migrate rollback all" if subject.strategy == ALL_AT_ONCE else "with migrate rollback"
         how = "by hand" if subject.method == ADOPTED else how
-        how = f"after {end.needs} was rolled back" if end is not None and end.needs else how
+        how = f"after {end.needs} is rolled back" if end is not None and end.needs else how
         if k3s_is_destroyed(snapshot) and (subject.strategy == ALL_AT_ONCE or last_machine(snapshot) is not None):
             return "not possible"
         # A machine is erased only after the commit of each app that had data on it.

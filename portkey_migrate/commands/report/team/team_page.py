@@ -256,7 +256,7 @@ def build(
         nodes = _with_planned(nodes, plan, "node")
     last = _last_k3s_node(plan, nodes) if plan is not None else None
     if last is not None and last.symbol != "○" and not (has_ended or _k3s_is_destroyed(known)):
-        back = f"after {last.name} was rolled back"
+        back = f"after {last.name} is rolled back"
         known = known._replace(apps=[app._replace(back=back) if app.serves == "Talos" else app for app in known.apps])
     found = rules.warnings(plan) if plan is not None else []
     return TeamPage(

@@ -56,7 +56,7 @@ def test_automatic_rollback_copies_back_what_a_worker_wrote_on_talos(case):
     assert (on_k3s / "fetched").read_text().startswith((on_talos / "fetched").read_text())
     (kept,) = unpacked(on_k3s).iterdir()
     assert "cellar" not in (kept / "fetched").read_text()
-    assert f".portkey-migrate-kept-{kept.name}.tar" in said.replace(" ", "")
+    assert f".portkey-migrate-kept-{kept.name}.*" in said.replace(" ", "")
     assert "has to be prepared again" in case.migrate("advance app fetcher -y", status=3)
     assert case.faults() == []
 

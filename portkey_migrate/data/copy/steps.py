@@ -273,7 +273,8 @@ class CopyVolume(_OfPass):
         name = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
         claim = context.app.keep_replaced_in if name != kept["folder"] and context.app is not None else self.claim
         what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
-        text = f"What {what} ({count(kept['files'], 'file')}, {mebibytes(kept['bytes'])}) is kept in {name} of claim {self.namespace}/{claim}"
+        files = f"{name.removesuffix('tar')}*" if name.endswith(".tar") else name  # large files lie beside the archive, and belong to it
+        text = f"What {what} ({count(kept['files'], 'file')}, {mebibytes(kept['bytes'])}) is kept in {files} of claim {self.namespace}/{claim}"
         if self._pass.sides()[0] == "target":
             return f"{text} on Talos", ""
         place = self._earlier_node(context) or self._beside_app(context)

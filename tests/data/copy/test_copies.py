@@ -310,6 +310,13 @@ def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home
     assert result.fix.startswith("kubectl --context source -n notes run pm-discard")
 
 
+def test_copy_back_names_the_large_files_beside_its_archive(home):
+    change = home.start(BACK)
+    home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept-move.tar", "files": 2, "bytes": 0})
+    (text,) = leftovers([SimpleNamespace(result=home.verify(BACK, change))])
+    assert "is kept in .portkey-migrate-kept-move.* of claim" in text
+
+
 def test_command_that_deletes_kept_files_is_a_script_unless_that_cannot_be_written(home: Home, tmp_path) -> None:
     change, context = home.start(BACK), home.context()
     home.answer("target", **DONE, kept={"folder": ".portkey-migrate-kept-move.tar", "files": 2, "bytes": 0})

@@ -124,7 +124,7 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
     stops = max(sum(bool(member.replicas) for member in inventory.members) - len(inventory.replicated), 1)
     total, measured = stops * STOP_AND_ROUTE + max(passes, default=0.0), [f"the last copy took {duration(max(passes))}"] if passes else []
     measured += [f"{stops} workloads stop one after the other"] if stops > 1 else []
-    total += _DIVERSION if any(relay.services for relay in inventory.relays) else 0.0
+    total += _DIVERSION if inventory.connections_can_wait else 0.0
     pods = pods_of(context, "source")
     for cluster in inventory.replicated:  # each starts before the next one, and all before the app
         instances = context.pods(cluster.ref("source"))

@@ -242,6 +242,11 @@ class AppInventory:
         return bool(self.hosts or self.open_ports)
 
     @property
+    def connections_can_wait(self) -> bool:
+        """Whether a Service of the app leads to a relay during its downtime, so that new connections wait."""
+        return any(relay.services for relay in self.relays)
+
+    @property
     def has_relays(self) -> bool:
         """Whether its move leaves routes and Services as they are. False: an earlier release began it."""
         return self.traffic == BY_RELAYS

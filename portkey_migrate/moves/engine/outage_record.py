@@ -29,8 +29,8 @@ class OutageRecord:
     @property
     def connection_wait(self) -> float:
         """The limit for connections that wait during the downtime. 0: they fail, or there is none."""
-        plan, relays = self.run.context.plan, self.run.context.inventory.relays if self.run.context.inventory is not None else ()
-        return plan.connection_wait if self.run.hooks.has_outage and any(relay.services for relay in relays) else 0.0
+        plan, inventory = self.run.context.plan, self.run.context.inventory
+        return plan.connection_wait if self.run.hooks.has_outage and inventory is not None and inventory.connections_can_wait else 0.0
 
     def before_attempt(self, item: Step | Undo) -> None:
         """Records the start of an outage: the first attempt after the operator's confirmation, or the one that takes the app down in a rollback."""

@@ -85,7 +85,7 @@ def _confirm_downtime(app: App, inventory: AppInventory, note: str) -> Confirm:
     """Each sentence is a line on the screen. `moves/engine/questions.py` replaces the braces when the operator is asked."""
     names = [f"{member.kind} {member.name}" for member in inventory.members]
     members = names[0] if len(names) == 1 else f"{len(names)} workloads"
-    waiting = "{waiting}" if any(relay.services for relay in inventory.relays) else ""
+    waiting = "{waiting}" if inventory.connections_can_wait else ""
     return Confirm(
         f"{app.name} stops on K3s and starts on Talos ({members}). "
         f"Expected downtime: {{down}}, limit {as_in_a_plan(app.outage)}{waiting}. "

@@ -222,8 +222,8 @@ class Rollback(_Back):
     def _ask_about_app(self, warning: str) -> None:
         transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
         amount, command = self._measure_written(), f"migrate rollback {arguments(self.subject.id)}"
-        relays = self._context.inventory.relays if self._context.inventory is not None else ()
-        wait = self.subjects.plan.connection_wait if any(relay.services for relay in relays) else 0.0
+        inventory = self._context.inventory
+        wait = self.subjects.plan.connection_wait if inventory is not None and inventory.connections_can_wait else 0.0
         question = work_by_hand(self._context) + rollback_question(
             self.subject, amount, transitions, started_rows, self.method, self._source_is_ready, wait
         )

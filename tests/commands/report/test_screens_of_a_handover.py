@@ -338,7 +338,7 @@ def test_rollback_ends_with_the_last_machine_of_k3s(snapshots: Any, now: datetim
 
 
 def test_app_without_data_needs_the_last_machine_of_k3s_too(snapshots, now):
-    """The journal's reader leaves out the past of such an app."""
+    """A snapshot has no `past` for such an app."""
     snapshot = snapshots["handover-in-the-soak"]()
     node = Subject("node", "metal0", "installed", 1, "convert", since=now)
     facts, ended = _facts(replace(snapshot, subjects=[*snapshot.subjects, node], past={}), now)

@@ -177,6 +177,11 @@ def test_end_of_a_downtime_says_what_new_connections_felt(seconds, wait, said):
     assert max(map(len, lines)) <= 80
 
 
+def test_pipe_does_not_claim_how_long_requests_have_waited():
+    lines = Progress(UTC).lines({"event": "up", "subject": APP, "for": 7.0, "wait": 30.0})
+    assert lines[-1] == "  ▏ That is within connection-wait (30s): requests probably only waited."
+
+
 def test_times_go_on_between_two_events():
     times = [0.0]
     progress, [stop] = ShortProgress(UTC, 80, lambda: times[-1]), scale("source", make_inventory("vaultwarden"), up=False)

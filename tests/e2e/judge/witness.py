@@ -15,7 +15,7 @@ HELPER_PREFIX = "pm-"
 #: This command runs beside the app on purpose. It can delete only the files that a copy has kept, which the app does not know.
 DELETES_KEPT_FILES = re.compile(r"find /volume -maxdepth 1 -name \.portkey-migrate-kept-\S+ -delete")
 
-#: The runtime has the volumes of a container before it starts the program. Only its command tells it: crun runs from a mount whose path is `/`.
+#: The runtime has the volumes of a container before it starts the program. It is known by its command, because the `exe` of crun is `/`.
 CREATES_A_CONTAINER = re.compile(r"(\S*/)?(crun|runc) ")
 
 

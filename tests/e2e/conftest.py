@@ -30,6 +30,7 @@ RUN_ENDS = pytest.StashKey()
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "stages(*names): the test runs only at these stages of its file's journey")
+    config.addinivalue_line("markers", "real_apps: the test runs images of apps/ that a sample does not install")
 
 
 def _is_at_its_stage(item):
@@ -47,6 +48,7 @@ def pytest_collection_modifyitems(items):
     sample = sampling.sample_from_environment()
     if not sample.is_complete:
         items[:] = [item for item in items if not NEVER_SAMPLED & {*item.fixturenames}]
+        items[:] = [item for item in items if not item.get_closest_marker("real_apps")]
         machines = sample.choose([item.nodeid for item in items if "talos" in item.fixturenames], 4, "talos")
         items[:] = [item for item in items if "talos" not in item.fixturenames or item.nodeid in machines]
         slow = [item for item in items if {"clusters", "start_home"} & {*item.fixturenames} and item.path.name not in WHOLE_MIGRATIONS]
@@ -109,6 +111,7 @@ def open_case(tmp_path_factory, installed, site, clusters, request):
         try:
             yield case
         finally:
+            site.registry.reset()
             case.stop_users() if request.session.stash.get(RUN_ENDS, False) else case.clean_up()
 
     return opened

@@ -20,6 +20,8 @@ import tomllib
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from tests.e2e.apps.packages import IN_EACH_SAMPLE, PACKAGES, Packages
+
 HERE = Path(__file__).resolve().parent
 REPOSITORY = HERE.parents[1]
 #: The tests replace HOME, so the cache is found when this module is imported.
@@ -151,6 +153,11 @@ def unpacked_folder() -> Path:
     return CACHE / f"debian-{_digest(package.encode() for package in (*VM_UNPACKED, VM_KERNEL))}"
 
 
+def app_folder(name: str) -> Path:
+    """Has the files of a real app, each at the path that it has in the app's image."""
+    return CACHE / f"app-{name}-{_digest([repr(PACKAGES[name]).encode()])}"
+
+
 def go_programs() -> dict[str, Path]:
     """The folder of the Go module of each program that is built from one."""
     shared = {name: HERE / "go" / module for name, (module, _package) in SHARED_MODULES.items()}
@@ -277,6 +284,10 @@ def _unpack_debian_packages(folder: Path) -> None:
     _run(["apt-get", "update", "-qq"], "apt")
     _run(["apt-get", "download", "-qq", *VM_UNPACKED], "apt", cwd=folder)
     _download_kernel(folder)
+    _unpack_downloads(folder)
+
+
+def _unpack_downloads(folder: Path) -> None:
     for name in ("bin", "sbin", "lib"):  # Debian 12 has files in these that later releases have below /usr
         (folder / "usr" / name).mkdir(parents=True)
         (folder / name).symlink_to(f"usr/{name}")
@@ -291,6 +302,28 @@ def _install_libraries(folder: Path) -> None:
     constraints = folder / "constraints.txt"
     constraints.write_text(_locked_versions())
     _run([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), "--constraint", str(constraints), *_dependencies()], "pip")
+
+
+def _install_app_packages(folder: Path, packages: Packages) -> None:
+    folder.mkdir()
+    prefix = folder / "usr/local"
+    if packages.debian:
+        (folder / "partial").mkdir()
+        only_download = ["--download-only", f"--option=Dir::Cache::Archives={folder}", "--option=Debug::NoLocking=true"]
+        _run(["apt-get", "update", "-qq"], "apt")
+        _run(["apt-get", "install", "-qq", "--reinstall", "--no-install-recommends", *only_download, *packages.debian], "apt")
+        _unpack_downloads(folder)
+    if packages.conda:
+        _install_conda_packages(prefix, packages.conda)
+    if packages.pypi:
+        _run([str(prefix / "bin/python"), "-m", "pip", "install", "--quiet", "--no-deps", *packages.pypi], "pip")
+    if packages.npm:
+        npm = [str(prefix / "bin/npm"), "install", "--global", f"--prefix={prefix}", "--ignore-scripts", "--no-audit"]
+        _run([*npm, *packages.npm], "npm", PATH=f"{prefix}/bin:{os.environ['PATH']}")
+
+
+def install_app(name: str) -> None:
+    _install_once(app_folder(name), f"the app {name} into the cache", lambda folder: _install_app_packages(folder, PACKAGES[name]))
 
 
 def install_servers() -> None:
@@ -318,6 +351,8 @@ def install_all() -> None:
     for name in go_programs():
         if name not in IN_NO_SAMPLE or not os.environ.get("SAMPLE"):
             _build(name)
+    for name in IN_EACH_SAMPLE if os.environ.get("SAMPLE") else PACKAGES:
+        install_app(name)
     if not os.environ.get("SAMPLE"):
         install_gitops()
         install_vm()

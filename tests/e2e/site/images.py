@@ -1,4 +1,4 @@
-"""The images of the Pods, made from this machine's programs, and a registry that has an image for every name.
+"""The images of the Pods, made from this machine's programs. Those of the real apps are in `apps/`.
 
 A name that contains a key of `RECIPES` gets that image, whatever its tag. Any other name gets Debian's shell tools and Python, with the app
 `image_files/web.py`.
@@ -7,14 +7,12 @@ A name that contains a key of `RECIPES` gets that image, whatever its tag. Any o
 import hashlib
 import io
 import json
+import os
 import re
 import shutil
 import subprocess
 import tarfile
-import threading
 from functools import cache
-from http import HTTPStatus
-from http.server import BaseHTTPRequestHandler
 from itertools import product
 from pathlib import Path
 
@@ -30,30 +28,42 @@ MARIADB_TOOLS = "expr hostname mariadb mariadb-dump mariadb-install-db mariadbd 
 POSTGRES_LIBRARIES = ("dict_snowball", "libpqwalreceiver", "plpgsql")
 POSTGRES_TOOLS = "initdb pg_basebackup pg_controldata pg_ctl pg_dump pg_dumpall pg_isready pg_restore pg_rewind postgres psql"
 
-_blobs: dict[str, bytes] = {}
+blobs: dict[str, bytes] = {}
 
 
 def _store(kind, content):
     """Keeps a blob, and returns its descriptor."""
     digest = f"sha256:{hashlib.sha256(content).hexdigest()}"
-    _blobs[digest] = content
+    blobs[digest] = content
     return {"mediaType": MEDIA_TYPE + kind, "digest": digest, "size": len(content)}
 
 
 class Layer:
-    """A layer of an image in which /bin and /lib are links into /usr, as on Debian."""
+    """A layer of an image in which /bin and /lib are links into /usr, as on Debian. A file below `root` gets its path from there."""
 
-    def __init__(self):
+    def __init__(self, root=None):
+        self.root = root
         self._entries = {}
 
-    def add(self, path, content=b"", *, kind=tarfile.REGTYPE, mode=0o755, link="", mtime=0):
+    def add(self, path, content=b"", *, kind=tarfile.REGTYPE, mode=0o755, link="", mtime=0, owner=0):
+        if self.root:
+            path = os.path.normpath(path).removeprefix(str(self.root))
         name = re.sub(r"^(bin|sbin|lib|lib64)/", r"usr/\1/", str(path).lstrip("/"))
         if name not in self._entries:
             if "/" in name:
                 self.add(name.rpartition("/")[0], kind=tarfile.DIRTYPE)
             entry = tarfile.TarInfo(name)
             entry.type, entry.mode, entry.linkname, entry.size, entry.mtime = kind, mode, link, len(content), mtime
+            entry.uid = entry.gid = owner
             self._entries[name] = (entry, content)
+
+    def add_folder(self, path, owner=0):
+        self.add(path, kind=tarfile.DIRTYPE, owner=owner)
+
+    def add_user(self, name, number):
+        """Makes this user and root the only users of the image."""
+        self.add("etc/passwd", f"root:x:0:0::/root:/bin/sh\n{name}:x:{number}:{number}::/:/bin/false\n".encode(), mode=0o644)
+        self.add("etc/group", f"root:x:0:\n{name}:x:{number}:\n".encode(), mode=0o644)
 
     def copy(self, *files, to=None):
         """Adds files of this machine with the libraries that they load. Their times are kept, so that Python's .pyc files stay valid."""
@@ -63,9 +73,13 @@ class Layer:
             self.add(to or file, content, mode=file.stat().st_mode & 0o777, mtime=int(file.stat().st_mtime))
             linked += [str(file)] if content.startswith(b"\x7fELF") else []
         if linked:
-            listed = subprocess.run(["ldd", *linked], capture_output=True, text=True, check=False).stdout
-            for library in sorted(set(re.findall(r"(/\S+) \(0x", listed))):
-                self.add(library, Path(library).read_bytes())
+            self.copy_libraries(*linked)
+
+    def copy_libraries(self, *linked):
+        unpacked = {"LD_LIBRARY_PATH": f"{self.root}/usr/lib/x86_64-linux-gnu"} if self.root else {}
+        listed = subprocess.run(["ldd", *linked], env=os.environ | unpacked, capture_output=True, text=True, check=False).stdout
+        for library in sorted(set(re.findall(r"(/\S+) \(0x", listed))):
+            self.add(library, Path(library).read_bytes())
 
     def copy_tree(self, folder, leave_out="^$"):
         self.copy(*(file for file in sorted(Path(folder).rglob("*")) if file.is_file() and not re.search(leave_out, str(file))))
@@ -104,7 +118,7 @@ def _root_layer():
 
 
 @cache
-def _busybox():
+def busybox():
     layer = _root_layer()
     layer.copy("/bin/busybox", "/lib64/ld-linux-x86-64.so.2")  # conda-forge's Traefik needs the loader, although ldd calls it static
     for applet in subprocess.run(["/bin/busybox", "--list"], capture_output=True, text=True, check=True).stdout.split():
@@ -113,7 +127,7 @@ def _busybox():
 
 
 @cache
-def _debian():
+def debian():
     layer = _root_layer()
     layer.copy(*(shutil.which(tool, path="/usr/bin:/bin") for tool in DEBIAN_TOOLS.split()))
     layer.copy_tree(f"/usr/lib/{Path('/usr/bin/python3').resolve().name}", r"/(test|idlelib|lib2to3|ensurepip|tkinter|config-3[^/]*)/")
@@ -123,19 +137,19 @@ def _debian():
     return layer.store()
 
 
-def _manifest(layers, environment=(), **settings):
+def manifest(layers, environment=(), **settings):
     settings["Env"] = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", *environment]
     root = {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]}
     config = _store("config.v1+json", json.dumps({"architecture": "amd64", "os": "linux", "config": settings, "rootfs": root}).encode())
-    manifest = {"schemaVersion": 2, "mediaType": MEDIA_TYPE + "manifest.v1+json", "config": config, "layers": layers}
-    return _store("manifest.v1+json", json.dumps(manifest).encode())["digest"]
+    content = {"schemaVersion": 2, "mediaType": MEDIA_TYPE + "manifest.v1+json", "config": config, "layers": layers}
+    return _store("manifest.v1+json", json.dumps(content).encode())["digest"]
 
 
 def _program_image(name):
     """One program beside BusyBox, as in the images that its makers publish."""
     layer = Layer()
     layer.copy(programs.find(name), to=f"usr/bin/{name}")
-    return _manifest([_busybox(), layer.store()], Entrypoint=[f"/usr/bin/{name}"])
+    return manifest([busybox(), layer.store()], Entrypoint=[f"/usr/bin/{name}"])
 
 
 def _kubernetes_image(name):
@@ -146,7 +160,7 @@ def _kubernetes_image(name):
         layer.copy_iptables()
         for tool in ("mount", "umount"):
             layer.copy(f"/usr/bin/{tool}", to=f"usr/local/bin/{tool}")
-    return _manifest([_busybox(), layer.store()], ["GOGC=300"], Entrypoint=[f"/usr/local/bin/{name}"])
+    return manifest([busybox(), layer.store()], ["GOGC=300"], Entrypoint=[f"/usr/local/bin/{name}"])
 
 
 def _coredns_image(name):
@@ -154,7 +168,7 @@ def _coredns_image(name):
     layer = Layer()
     layer.copy(programs.find(name), to=f"usr/bin/{name}")
     script = 'sed "/cache 30 {/,/}/d" "$2" >/dev/shm/Corefile && exec coredns -conf /dev/shm/Corefile'
-    return _manifest([_busybox(), layer.store()], Entrypoint=["sh", "-c", script, name])
+    return manifest([busybox(), layer.store()], Entrypoint=["sh", "-c", script, name])
 
 
 def _postgres_image(_name):
@@ -166,7 +180,7 @@ def _postgres_image(_name):
         layer.add(f"usr/local/bin/{tool}", kind=tarfile.SYMTYPE, link=str(top / "bin" / tool))
     layer.add("var/run/postgresql", kind=tarfile.DIRTYPE, mode=0o1777)
     layer.copy(FILES / "postgres.sh", to="usr/local/bin/docker-entrypoint.sh")
-    return _manifest([_debian(), layer.store()], ["PGDATA=/var/lib/postgresql/data"], Cmd=["docker-entrypoint.sh"], StopSignal="SIGINT")
+    return manifest([debian(), layer.store()], ["PGDATA=/var/lib/postgresql/data"], Cmd=["docker-entrypoint.sh"], StopSignal="SIGINT")
 
 
 def _haproxy_image(_name):
@@ -179,7 +193,7 @@ def _haproxy_image(_name):
     for folder in ("usr/local/etc/haproxy", "var/lib/haproxy"):
         layer.add(folder, kind=tarfile.DIRTYPE)
     command = {"Entrypoint": ["docker-entrypoint.sh"], "Cmd": ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"]}
-    return _manifest([_busybox(), layer.store()], **command, User="haproxy", WorkingDir="/var/lib/haproxy", StopSignal="SIGUSR1")
+    return manifest([busybox(), layer.store()], **command, User="haproxy", WorkingDir="/var/lib/haproxy", StopSignal="SIGUSR1")
 
 
 def _mariadb_image(_name):
@@ -189,7 +203,7 @@ def _mariadb_image(_name):
     for folder in ("run/mysqld", "usr/lib/mysql/plugin"):
         layer.add(folder, kind=tarfile.DIRTYPE, mode=0o1777)
     layer.copy(FILES / "mariadb.sh", to="usr/local/bin/docker-entrypoint.sh")
-    return _manifest([_debian(), layer.store()], Cmd=["docker-entrypoint.sh"])
+    return manifest([debian(), layer.store()], Cmd=["docker-entrypoint.sh"])
 
 
 def _cloudnative_pg_image(name):
@@ -197,7 +211,7 @@ def _cloudnative_pg_image(name):
     layer = _root_layer()
     layer.copy(programs.find(name), to="operator/manager_amd64")
     layer.add("manager", kind=tarfile.SYMTYPE, link="operator/manager_amd64")
-    return _manifest([layer.store()], WorkingDir="/")
+    return manifest([layer.store()], WorkingDir="/")
 
 
 def _argocd_image(name):
@@ -209,7 +223,7 @@ def _argocd_image(name):
         layer.add(f"usr/bin/argocd-{server}", kind=tarfile.SYMTYPE, link=name)
     layer.copy("/usr/bin/redis-check-rdb", to="usr/bin/redis-server")
     layer.copy("/usr/bin/git", "/usr/lib/git-core/git-remote-http")
-    return _manifest([_busybox(), layer.store()], ["ARGOCD_GPG_ENABLED=false", "ARGOCD_LOG_FORMAT=text", "GOGC=300"])
+    return manifest([busybox(), layer.store()], ["ARGOCD_GPG_ENABLED=false", "ARGOCD_LOG_FORMAT=text", "GOGC=300"])
 
 
 def _cilium_image(_name):
@@ -226,20 +240,20 @@ def _cilium_image(_name):
         layer.add(script.name, script.read_bytes())
     for source in release.glob("bpf/**/*.[ch]"):
         layer.copy(source, to=Path("var/lib/cilium", source.relative_to(release)))
-    return _manifest([_debian(), layer.store()], ["GOGC=300"])
+    return manifest([debian(), layer.store()], ["GOGC=300"])
 
 
 def _image_with_volume(_name):
     layer = Layer()
     layer.add("srv/data/example.db", b"of the image\n")
-    return _manifest([_busybox(), layer.store()], Volumes={"/srv/data": {}})
+    return manifest([busybox(), layer.store()], Volumes={"/srv/data": {}})
 
 
 RECIPES = {
     "declares-volume": _image_with_volume,
     "argocd": _argocd_image,
-    "pause": lambda _name: _manifest([_busybox()], Entrypoint=["sleep", "inf"]),
-    "busybox": lambda _name: _manifest([_busybox()], Cmd=["sh"]),
+    "pause": lambda _name: manifest([busybox()], Entrypoint=["sleep", "inf"]),
+    "busybox": lambda _name: manifest([busybox()], Cmd=["sh"]),
     "haproxy": _haproxy_image,
     "postgres": _postgres_image,
     "mariadb": _mariadb_image,
@@ -257,34 +271,17 @@ RECIPES = {
 @cache
 def _image(key):
     """The digest of the manifest. An image is made when it is first pulled."""
-    return RECIPES[key](key) if key else _manifest([_debian()], Cmd=["/app/web.py"])
+    return RECIPES[key](key) if key else manifest([debian()], Cmd=["/app/web.py"])
 
 
-def registry():
-    """The handler of a registry that can only be pulled from."""
-    building = threading.Lock()
+def by_name(name):
+    return _image(next((key for key in RECIPES if key in name), ""))
 
-    class Registry(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
 
-        def do_GET(self):
-            request = re.fullmatch(r"/v2/.*?([^/]+)/(?:manifests|blobs)/([^/?]+)(?:\?.*)?", self.path)
-            name, digest = request.groups() if request else ("", "sha256:")
-            if not digest.startswith("sha256:"):
-                with building:
-                    digest = _image(next((key for key in RECIPES if key in name), ""))
-            content = _blobs.get(digest, b"")
-            self.send_response(HTTPStatus.OK if content else HTTPStatus.NOT_FOUND)
-            self.send_header("Content-Type", MEDIA_TYPE + "manifest.v1+json" if "/manifests/" in self.path else "application/octet-stream")
-            self.send_header("Content-Length", str(len(content)))
-            self.send_header("Docker-Content-Digest", digest)
-            self.end_headers()
-            if self.command == "GET":
-                self.wfile.write(content)
-
-        do_HEAD = do_GET  # noqa: N815 - http.server calls this name
-
-        def log_message(self, *_arguments):
-            pass
-
-    return Registry
+def with_variables(digest, variables):
+    """The digest of an image that differs from another one only in its environment."""
+    original = json.loads(blobs[digest])
+    settings = json.loads(blobs[original["config"]["digest"]])["config"]
+    _path, *environment = settings.pop("Env")
+    environment += [f"{name}={value}" for name, value in variables.items()]
+    return manifest(original["layers"], environment, **settings)

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.e2e import programs
-from tests.e2e.site import images
+from tests.e2e.site import registry
 from tests.e2e.site.waiting import wait_for
 
 COMPUTER = "192.168.1.1"
@@ -172,7 +172,9 @@ class Site:
         # A bridge takes the lowest address of its ports unless it has its own, which would change with each new machine.
         run("ip", "link", "set", "lan", "address", "02:00:00:00:00:01")
         self._start_resolver()
-        self.serve(5000, images.registry())
+        self.registry = registry.Registry()
+        self.serve(registry.PORT, self.registry.handler())
+        self.set_address(registry.NAME, COMPUTER)
 
     def _start_resolver(self):
         folder = self.computer.folder

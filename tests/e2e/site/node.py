@@ -5,8 +5,8 @@ import shutil
 from pathlib import Path
 
 from tests.e2e import programs
-from tests.e2e.site import cilium, control_groups
-from tests.e2e.site.network import COMPUTER, SYSTEM_PATH
+from tests.e2e.site import cilium, control_groups, registry
+from tests.e2e.site.network import SYSTEM_PATH
 
 #: The servers collect their garbage less often, which saves processor time for a few hundred MiB.
 GO_SETTINGS = {"GOGC": "300"}
@@ -121,7 +121,7 @@ def _prepare(cluster, machine, folder):
         "api-server": cluster.url.removeprefix("https://"),
         "crun": '#!/bin/sh\nexec /usr/bin/crun --cgroup-manager=disabled "$@"\n',
         "bin/mount": MOUNT.format(file_server=file_server(cluster)),
-        "registries/_default/hosts.toml": f'[host."http://{COMPUTER}:5000"]\ncapabilities = ["pull", "resolve"]\n',
+        "registries/_default/hosts.toml": f'[host."http://{registry.NAME}:{registry.PORT}"]\ncapabilities = ["pull", "resolve"]\n',
         "kubelet.json": json.dumps(_kubelet_configuration(cluster)),
         "kube-proxy.json": json.dumps(_proxy_configuration(cluster)),
         "os-release": f'PRETTY_NAME="{distribution.os_name}"\nID=linux\n',

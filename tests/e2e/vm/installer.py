@@ -50,5 +50,5 @@ def publish(initramfs):
     add_unpacked(layer, "usr/sbin/grub-install")
     for file in (debian / "usr/lib/grub/i386-pc").iterdir():
         layer.add(file.relative_to(debian), file.read_bytes())
-    digest = images._manifest([layer.store()], Entrypoint=["/bin/installer"])
+    digest = images.manifest([layer.store()], Entrypoint=["/bin/installer"])
     images.RECIPES[NAME] = lambda _name: digest

@@ -1,0 +1,30 @@
+"""The packages of the real apps and of their clients, which `programs.py` installs into the cache."""
+
+from typing import NamedTuple
+
+
+class Packages(NamedTuple):
+    """The packages of one image. They share a folder, in which each file has the path that it has in the image."""
+
+    debian: tuple[str, ...] = ()  # unpacked, with those of their dependencies that this machine lacks
+    conda: tuple[str, ...] = ()  # in usr/local
+    pypi: tuple[str, ...] = ()  # for the Python of `conda`, without their dependencies
+    npm: tuple[str, ...] = ()
+
+
+WORDPRESS = ("wordpress", "wordpress-theme-twentytwentythree", "libjs-cropper", "libjs-underscore", "php-getid3")
+APACHE_WITH_PHP = ("apache2-bin", "libapache2-mod-php8.2", "php8.2-common", "php8.2-mysql", "php8.2-opcache", "php8.2-xml")
+PACKAGES = {
+    "dnsmasq": Packages(debian=("dnsmasq-base",)),
+    "mongodb": Packages(conda=("mongodb=8.3.7",)),
+    "mosquitto": Packages(debian=("mosquitto",)),
+    "node-red": Packages(conda=("nodejs=22.22.3",), npm=("node-red@5.0.7",)),
+    "ntfy": Packages(conda=("ntfy=2.21.0",)),
+    "prometheus": Packages(conda=("prometheus=2.34.0",)),  # Debian's Prometheus refuses kubernetes_sd_configs
+    "redis": Packages(debian=("redis-tools",)),
+    "syncthing": Packages(conda=("syncthing=2.0.15",)),
+    "valkey": Packages(conda=("valkey-server=9",)),
+    "wordpress": Packages(debian=(*WORDPRESS, *APACHE_WITH_PHP)),
+}
+#: Each of these apps is one file, and its client needs no library.
+IN_EACH_SAMPLE = ("ntfy", "syncthing")

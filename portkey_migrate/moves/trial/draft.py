@@ -23,7 +23,7 @@ from portkey_migrate.core.model import Fields, Ref, Volume, value_at
 from portkey_migrate.core.model.answers import CLOSED
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.data.downtime import seconds_for_pods, seconds_until_rollback
+from portkey_migrate.data.downtime import seconds_for_pods, seconds_to_start, seconds_until_rollback
 from portkey_migrate.moves.trial.isolation import Isolation, read_isolation
 from portkey_migrate.moves.trial.pods import AppPod, contained, pods_of
 from portkey_migrate.moves.trial.verdict import Expected
@@ -57,6 +57,8 @@ class Draft:
     needs: tuple[str, ...]  # what the app uses outside the trial
     empty: tuple[str, ...]  # a sentence for each volume that cannot be copied
     patience: float  # seconds for the start
+    lacks_mounts: bool  # one of its `needs` is a volume or a device
+    start_on_k3s: float  # seconds; 0: unknown
 
 
 def read_draft(context: Context, namespace: str, limit: int) -> Draft:
@@ -87,7 +89,14 @@ def read_draft(context: Context, namespace: str, limit: int) -> Draft:
         tuple(dict.fromkeys([*_needs(context, pods, services), *(f"the token {key.name}" for key, is_token in settings.items() if is_token)])),
         tuple(f"Claim {volume.label} was empty, because {obstacle}" for volume, obstacle in obstacles.items() if obstacle),
         _patience(context),
+        lacks_mounts=any(pod.lacks for pod in pods) or any(settings.values()),
+        start_on_k3s=_start_on_k3s(context),
     )
+
+
+def _start_on_k3s(context: Context) -> float:
+    members = (member for member in inventory_of(context).members if member.kind in OWNERS)
+    return max(seconds_to_start(context.pods(member.ref("source"))) or 0.0 for member in members)
 
 
 def _patience(context: Context) -> float:

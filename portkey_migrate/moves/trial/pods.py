@@ -15,6 +15,7 @@ from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, is_device_fold
 from portkey_migrate.core.model import Member, value_at
 
 PROBE = "pm-probe"  # the name of each container that runs `probe.py`
+POD_NAME = "statefulset.kubernetes.io/pod-name"  # a label
 _NOBODY = 65534
 #: The sources of volumes that hold nothing from outside the namespace. Any other one is replaced, also one that Kubernetes adds later.
 _CONTAINED = ("emptyDir", "configMap", "secret", "downwardAPI", "projected", "image")
@@ -31,6 +32,11 @@ class AppPod(NamedTuple):
     labels: Mapping[str, str]
     spec: Mapping[str, Any]
     lacks: tuple[str, ...] = ()  # what it has in a real move, and not in the trial
+
+    @property
+    def full_name(self) -> str:
+        """`db-0.db.wiki` for a Pod of a StatefulSet; "" if DNS has no name for the Pod."""
+        return f"{self.name}.{self.spec['subdomain']}.{self.namespace}" if POD_NAME in self.labels and self.spec.get("subdomain") else ""
 
 
 def pods_of(member: Member, workload: Mapping[str, Any]) -> Iterator[AppPod]:
@@ -49,7 +55,7 @@ def pods_of(member: Member, workload: Mapping[str, Any]) -> Iterator[AppPod]:
         claims = [{"name": volume, "persistentVolumeClaim": {"claimName": f"{volume}-{name}"}} for volume in templates]
         others = [volume for volume in spec.get("volumes") or () if volume["name"] not in templates]
         own = {"hostname": name, "subdomain": workload["spec"].get("serviceName", ""), "volumes": [*claims, *others]}
-        own_labels = {"statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
+        own_labels = {POD_NAME: name, "apps.kubernetes.io/pod-index": str(ordinal)}
         yield AppPod(member.namespace, name, {**labels, **own_labels}, {**spec, **own}, lacks)
 
 
@@ -58,6 +64,9 @@ def contained(pod: AppPod, copies: Mapping[str, str]) -> AppPod:
     spec = {key: deepcopy(value) for key, value in pod.spec.items() if key not in _LEFT_OUT}
     spec["terminationGracePeriodSeconds"] = 1  # with 0, the API server would forget the Pod while it still runs
     (spec.get("nodeSelector") or {}).pop(STOPPED_LABEL, None)
+    dns = spec.setdefault("dnsConfig", {})
+    # The short name of another app's Service has to lead somewhere, or the probe would not see that the app needs it.
+    dns["searches"] = [*dns.get("searches", ()), f"{pod.namespace}.svc.cluster.local"]
     originals = spec.get("volumes") or ()
     spec["volumes"] = [_replacement(volume, copies) for volume in originals if not _is_file_or_device(volume)]
     lacks = [*pod.lacks, *filter(None, (_lack_of(volume, copies) for volume in originals))]

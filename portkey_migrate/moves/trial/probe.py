@@ -23,6 +23,7 @@ from typing import Any
 _CUT_OFF = Path("/tmp/cut-off")  # noqa: S108 (of its own container, so a restart has to prove it again)
 _SYN_SENT = "02"  # the state of a TCP connection whose peer has not answered
 _MOST_CALLS = 200  # an app can scan a whole network
+_ATTEMPTS = ("Tcp:ActiveOpens", "Udp:OutDatagrams", "Udp6OutDatagrams", "Icmp:OutEchos")  # counters of the kernel
 _TIMEOUT = 5.0  # seconds for an answer of the app
 
 
@@ -59,6 +60,17 @@ def unanswered_calls() -> Iterator[str]:
                 yield f"{getattr(address, 'ipv4_mapped', None) or address}:{int(port, 16)}"
 
 
+def attempts() -> int:
+    """How many connections this Pod has begun and how many datagrams it has sent, also to DNS. Its answers over TCP do not count."""
+    counters: dict[str, str] = {}
+    with suppress(OSError):  # a kernel without IPv6 lacks the second file
+        lines = [line.split() for line in Path("/proc/net/snmp").read_text(encoding="ascii").splitlines()]
+        for names, values in zip(lines[::2], lines[1::2], strict=True):
+            counters |= {names[0] + name: value for name, value in zip(names, values, strict=True)}
+        counters |= dict(map(str.split, Path("/proc/net/snmp6").read_text(encoding="ascii").splitlines()))
+    return sum(int(counters.get(name, 0)) for name in _ATTEMPTS)
+
+
 def answer_at(address: str, path: str, headers: Mapping[str, str]) -> dict[str, Any]:
     """The `status` of a request, and the `error` if there is none. Without a `path`, a connection counts as 200."""
     if not path:
@@ -92,16 +104,20 @@ def reach(outside: list[str], dns: str) -> None:
 
 
 def watch(outside: list[str], dns: str) -> None:
-    """Lets the app in this Pod start once it is cut off, and then says whom it tries to call."""
+    """Lets the app in this Pod start once it is cut off, and then says whom it tries to call. It is `silent` until its first attempt."""
     while not is_cut_off(outside, dns):
         time.sleep(1)  # nothing tells a Pod when a policy has reached it
+    of_the_proof = attempts()
+    is_silent = of_the_proof > 0  # otherwise the kernel does not count
     _CUT_OFF.touch()
     began, calls = time.time(), set[str]()
-    _say(began=began, calls=[])
+    _say(began=began, calls=[], silent=is_silent)
     while True:
-        if (new := set(unanswered_calls()) - calls) and len(calls) < _MOST_CALLS:
+        new = set(unanswered_calls()) - calls
+        if (new and len(calls) < _MOST_CALLS) or (is_silent and attempts() > of_the_proof):
             calls |= new
-            _say(began=began, calls=sorted(calls))
+            is_silent = False
+            _say(began=began, calls=sorted(calls), silent=is_silent)
         time.sleep(0.2)  # the table has a call only until the app gives it up
 
 

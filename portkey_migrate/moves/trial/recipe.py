@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.items import Item, Recipe, Undo
-from portkey_migrate.core.model import Task
+from portkey_migrate.core.model import Fields, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.model.trials import TRIAL, tried_app
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.copy.copies import FIRST, TIMED
+from portkey_migrate.moves.trial.calls import declared_ports, target_ports
 from portkey_migrate.moves.trial.draft import Draft, with_address
+from portkey_migrate.moves.trial.pods import POD_NAME, AppPod
 from portkey_migrate.moves.trial.steps import (
     ASKER,
+    ITSELF,
     PROVER,
     CopyIntoTrial,
     CutOff,
@@ -37,6 +40,11 @@ def forward(draft: Draft) -> list[Item]:
     services = {name: {**draft.services[key], "clusterIP": ""} for key, name in with_ports.items()}
     services |= {key.name: dict(spec) for key, spec in draft.services.items()}
     names = {f"{key.name}.{key.namespace}": name for key, name in with_ports.items()}
+    for number, pod in enumerate(draft.pods):
+        if len(draft.pods) > 1 and pod.full_name and (service := _service_of(pod, draft))["ports"]:
+            names[pod.full_name] = f"pm-pod-{number}"
+            services[names[pod.full_name]] = dict(service)
+    pods = tuple(pod.name for pod in draft.pods)
     return [
         MakeTrialNamespace(trial),
         *(CopyIntoTrial(trial, key.kind, key.name, key.namespace) for key in draft.settings),
@@ -50,10 +58,29 @@ def forward(draft: Draft) -> list[Item]:
         *(_end_copy(copy.volume.namespace, copy.volume.claim, trial) for copy in draft.copies),
         StartProver(trial, "Pod", PROVER, isolation),
         CutOff(trial, "NetworkPolicy", "pm-cut-off", isolation),
-        *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names) for pod in draft.pods),
-        JudgeTrial(trial, "Pod", ASKER, isolation, tuple(pod.name for pod in draft.pods), draft.places, draft.needs, draft.empty, draft.patience),
+        *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names | _own_name(pod)) for pod in draft.pods),
+        JudgeTrial(
+            trial, "Pod", ASKER, isolation, pods, draft.places, draft.needs, draft.empty, draft.patience, draft.lacks_mounts, draft.start_on_k3s
+        ),
         *(RemoveFromTrial(trial, "Pod", name) for name in (PROVER, ASKER)),
     ]
+
+
+def _service_of(pod: AppPod, draft: Draft) -> Fields:
+    """The Service to which the full name of a Pod leads. The Pod's own address is not known yet when the others are created."""
+    ports = {(port["containerPort"], port.get("protocol", "TCP")) for port in declared_ports(pod.spec)}
+    for service in draft.services.values():
+        ports |= {(number, "TCP") for number in target_ports(service, pod.spec)}
+    return {
+        "selector": {POD_NAME: pod.name},
+        "publishNotReadyAddresses": True,
+        "ports": [{"name": f"{protocol.lower()}-{number}", "port": number, "protocol": protocol} for number, protocol in sorted(ports)],
+    }
+
+
+def _own_name(pod: AppPod) -> dict[str, str]:
+    """A server can listen at its own name, which it could not do at the address of a Service."""
+    return {pod.full_name: ITSELF} if pod.full_name else {}
 
 
 def inventory_for_removal(draft: Draft) -> CopiedObjects:

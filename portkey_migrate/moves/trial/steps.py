@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.copying import copy_of
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, failure_of_pod, placed
-from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, hanging_containers, newest_warning, problems_of
+from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, hanging_containers, has_no_node, newest_warning, problems_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
@@ -23,7 +23,8 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import listed, shell_word
-from portkey_migrate.moves.trial.isolation import DNS_PORT, Isolation, lets_out
+from portkey_migrate.moves.trial.calls import calls_outside
+from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
 from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
 from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
@@ -32,6 +33,9 @@ from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, net
 
 #: The Pods that prove that the trial is cut off, and that ask the app.
 PROVER, ASKER = "pm-prover", "pm-asker"
+ITSELF = ""  # in place of a Service: the name leads to the Pod that asks for it
+#: Exit statuses of a program that cannot be run, is missing, or has an instruction that the processor lacks.
+_CANNOT_RUN = (126, 127, 132)
 Pod = Mapping[str, Any]
 _EACH_SECOND: Mapping[str, Any] = {RETRY_AFTER: 1.0}
 
@@ -210,10 +214,11 @@ class StartTrialPod(_OfObject):
     labels: Mapping[str, str]
     spec: Fields
     isolation: Isolation
-    names: Mapping[str, str]  # SERVICE.NAMESPACE → the Service of the trial that stands for it
+    names: Mapping[str, str]  # [POD.]SERVICE.NAMESPACE → the Service of the trial that stands for it
 
     def sent_only(self, context: Context) -> Fields:
         addresses = {service["metadata"]["name"]: service["spec"]["clusterIP"] for service in context.list("target", "Service", self.trial)}
+        addresses[ITSELF] = "127.0.0.1"
         aliases = [{"ip": addresses[own], "hostnames": [name, f"{name}.svc", f"{name}.svc.cluster.local"]} for name, own in self.names.items()]
         spec = {**self.spec, "hostAliases": [*self.spec.get("hostAliases", ()), *aliases]}
         return {"metadata.labels": self.labels, "spec": behind_probe(spec, helper_image(context, COPY_IMAGE), self.isolation.settings)}
@@ -231,6 +236,8 @@ class JudgeTrial(_OfObject):
     needs: tuple[str, ...]
     empty: tuple[str, ...]
     patience: float
+    lacks_mounts: bool = False
+    start_on_k3s: float = 0.0
 
     def sent_only(self, context: Context) -> Fields:
         return _probe_pod(context, "ask", {"requests": {place: expected.request for place, expected in self.places.items()}})
@@ -240,6 +247,8 @@ class JudgeTrial(_OfObject):
         pods = {name: pod for pod in context.list("target", "Pod", self.trial) if (name := pod["metadata"]["name"]) in self.pods}
         if missing := [name for name in self.pods if name not in pods]:
             return block(f"Pod {missing[0]} was deleted")
+        if no_room := _lack_of_room(context, pods):
+            return no_room
         reports = {name: _report_of(context, self.trial, name) for name in (*pods, ASKER)}
         for name, report in reports.items():
             if leak := _leak(context, self.isolation, f"Pod {name}", report):
@@ -258,6 +267,10 @@ class JudgeTrial(_OfObject):
         changes = [restarts, [condition_of(pod, "Ready") for pod in pods.values()], [answer["since"] for answer in answers.values()]]
         unready = [name for name, pod in pods.items() if not is_ready(pod)]
         too_large = (result.values[STARTS_EMPTY] for result in context.results.values() if STARTS_EMPTY in result.values)
+        calls: list[str] = []
+        for report in reports.values():
+            calls += report.get("calls", ())
+        silent = {name for name in pods if reports[name].get("silent")}
         return Sighting(
             seconds,
             context.seconds_since(f"unchanged:{changes}"),
@@ -265,10 +278,13 @@ class JudgeTrial(_OfObject):
             is_hopeless=cannot_start([*pods.values()]),
             answers=[(place, self.places[place], Answer(answer["status"], error=answer.get("error", ""))) for place, answer in answers.items()],
             causes=self._causes(context, answers),
-            calls=self._outside(context, [call for report in reports.values() for call in report.get("calls", ())]),
+            calls=calls_outside(context, self.trial, calls, self.isolation.outside),
             needs=self.needs,
             empty=[*self.empty, *too_large],
             start_seconds=None if unready else _start_seconds([*pods.values()], [*reports.values()]),
+            lacks_mounts=self.lacks_mounts,
+            fails_alone=silent == {*pods} or any(_fails_alone(pods[name], is_silent=name in silent) for name in unready),
+            start_on_k3s=self.start_on_k3s,
         )
 
     def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:
@@ -281,18 +297,20 @@ class JudgeTrial(_OfObject):
             causes.append("Its data was copied while it ran, with any lock file or unfinished write")
         return [*dict.fromkeys(filter(None, causes))]
 
-    def _outside(self, context: Context, calls: Sequence[str]) -> list[str]:
-        """The calls that would leave the trial. Cilium has replaced the address of a Service with that of a Pod."""
-        owners: dict[str, Mapping[str, Any]] = {}
-        for kind, path in (("Pod", "status.podIP"), ("Service", "spec.clusterIP")) if calls else ():
-            owners |= {value_at(found, path): found["metadata"] for found in context.list("target", kind) if not found["spec"].get("hostNetwork")}
-        names = []
-        for call in calls:
-            host, _, port = call.rpartition(":")
-            namespace = owners.get(host, {}).get("namespace")
-            if namespace != self.trial and host not in ("127.0.0.1", "::1") and (namespace, port) != ("kube-system", str(DNS_PORT)):
-                names.append(self.isolation.outside.get(call) or (f"{call} in namespace {namespace}" if namespace else call))
-        return [*dict.fromkeys(names)]
+
+def _lack_of_room(context: Context, pods: Mapping[str, Pod]) -> CheckResult | None:
+    """A Pod without a node says nothing about the app. In the move it has its priority and its real volumes, and a check of its own."""
+    for name, pod in pods.items():
+        if has_no_node(pod) or value_at(pod, "status.phase") == "Failed":
+            text = f"Talos has no place for Pod {name}: {'; '.join(problems_of(pod))}"
+            return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, **_EACH_SECOND)
+    return None
+
+
+def _fails_alone(pod: Pod, *, is_silent: bool) -> bool:
+    """Whether a program of the Pod cannot run at all, or has failed before the Pod has sent anything to anybody."""
+    statuses = [*(value_at(pod, "status.initContainerStatuses") or ()), *(value_at(pod, "status.containerStatuses") or ())]
+    return (is_silent and any(problems_of(pod))) or any(value_at(status, "lastState.terminated.exitCode") in _CANNOT_RUN for status in statuses)
 
 
 def _why_unready(context: Context, ref: Ref, pod: Pod) -> str:

@@ -1,10 +1,12 @@
 """Judges a trial by what was seen of it. Nothing here reads a cluster.
 
-| its Pods, and its answers beside those of K3s | needs nothing outside | needs something outside |
-|---|---|---|
-| ready and alike | passed | inconclusive |
-| ready, and not comparable | inconclusive | inconclusive |
-| not ready, or different | failed; inconclusive with an empty volume | inconclusive |
+| the app | outcome |
+|---|---|
+| gets ready, and no answer differs from that of K3s | passed, with a list of what it could not reach |
+| does not work, and lacks a volume or a device | inconclusive |
+| does not work, for a reason that nobody outside can cause | failed |
+| does not work, and calls or names somebody outside | inconclusive |
+| does not work, and lacks nothing | failed |
 """
 
 from __future__ import annotations
@@ -20,8 +22,12 @@ from portkey_migrate.core.text import duration, listed
 
 #: Seconds for which a ready app is watched. One without a readiness probe is ready before it crashes, or makes its first call.
 SETTLING = 10.0
-#: Seconds after which an app is given up that does not work and tries to call somebody outside.
-_WAITING_FOR_OTHERS = 60.0
+#: An app that does not work and may lack something is given up after these seconds, or after so many times its start on K3s.
+_WAITING_FOR_OTHERS = 90.0
+_SLOWER_THAN_ON_K3S = 3
+#: With these, an app rejects the request itself. One that misses another server answers otherwise.
+_REJECTIONS = (HTTPStatus.BAD_REQUEST, HTTPStatus.MISDIRECTED_REQUEST)
+_NAMED = 8  # items of a list in a finding
 
 
 @dataclass(frozen=True)
@@ -56,6 +62,27 @@ class Sighting:
     needs: Sequence[str] = ()  # what its settings name outside, and what its Pods lack
     empty: Sequence[str] = ()  # a sentence for each volume without a copy
     start_seconds: float | None = None
+    lacks_mounts: bool = False  # one of its `needs` is a volume or a device
+    fails_alone: bool = False  # its Pods show that being cut off is not the reason for a failure
+    start_on_k3s: float = 0.0  # seconds; 0: unknown
+
+    @property
+    def may_lack_something(self) -> bool:
+        """Whether the trial itself could be the reason why the app does not work."""
+        if self.empty or self.lacks_mounts:
+            return True
+        rejects = any(answer.status in _REJECTIONS and expected.compare(answer.status) == "different" for _, expected, answer in self.answers)
+        return bool(self.calls or self.needs) and not (self.fails_alone or rejects)
+
+    @property
+    def not_reached(self) -> list[str]:
+        """Sentences about what the app had to do without."""
+        unused = [need for need in self.needs if need not in self.calls]
+        return [
+            *([f"It has tried to reach {listed(self.calls, _NAMED)}, from which a trial is cut off"] if self.calls else []),
+            *([f"A trial lacks {listed(unused, _NAMED)}"] if unused else []),
+            *self.empty,
+        ]
 
     @property
     def problems(self) -> Sequence[str]:
@@ -75,17 +102,16 @@ def verdict(seen: Sighting, patience: float) -> TrialResult | None:
     is_starting = seen.unready or any(answer.is_failure and expected.compare(answer.status) == "different" for _, expected, answer in seen.answers)
     has_settled = not is_starting and seen.unchanged_for >= SETTLING
     limit = patience if is_starting else patience + SETTLING
-    if not (has_settled or seen.is_hopeless or seen.seconds >= limit or (seen.calls and seen.unchanged_for >= _WAITING_FOR_OTHERS)):
+    waits_in_vain = seen.may_lack_something and seen.unchanged_for >= max(_WAITING_FOR_OTHERS, _SLOWER_THAN_ON_K3S * seen.start_on_k3s)
+    if not (has_settled or seen.is_hopeless or seen.seconds >= limit or waits_in_vain):
         return None
-    problems = seen.problems or ([] if has_settled else ["Its containers keep restarting, or its answers keep changing"])
-    doubts = [
-        *([f"It has tried to reach {listed(seen.calls)}, from which a trial is cut off"] if seen.calls else []),
-        *([f"A trial lacks {listed(seen.needs, 8)}"] if seen.needs else []),
-    ]
-    if problems:
+    if problems := seen.problems or ([] if has_settled else ["Its containers keep restarting, or its answers keep changing"]):
         problems = [*problems, *([f"With its `outage`, a move would begin to roll back after {duration(patience)}"] if seen.seconds >= limit else [])]
-        return TrialResult(INCONCLUSIVE if doubts or seen.empty else FAILED, None, (*problems, *seen.causes, *doubts, *seen.empty))
-    doubts += [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
+        if seen.may_lack_something:
+            return TrialResult(INCONCLUSIVE, None, (*problems, *seen.causes, *seen.not_reached))
+        no_excuse = ["A trial is cut off from others, but that does not explain this"] if seen.not_reached else []
+        return TrialResult(FAILED, None, (*problems, *seen.causes, *no_excuse))
+    unclear = [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
     alike = [place for place, expected, answer in seen.answers if expected.compare(answer.status) == "alike"]
     works = f"Its Pods are ready, and it answers as on K3s at {listed(alike)}" if alike else "Its Pods are ready. No answer was compared"
-    return TrialResult(INCONCLUSIVE if doubts else PASSED, seen.start_seconds, (works, *doubts, *seen.empty))
+    return TrialResult(PASSED, seen.start_seconds, (works, *unclear, *seen.not_reached))

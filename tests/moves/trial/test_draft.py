@@ -89,6 +89,16 @@ def test_each_pod_of_a_stateful_set_has_its_own_copy():
     assert mounted == {"db-0": "data-db-0", "db-1": "data-db-1"}
 
 
+def test_full_name_of_a_pod_leads_to_that_pod_in_the_trial():
+    headless = service("wiki", "db", clusterIP="None", ports=[{"port": 27017}])
+    steps = {step.name: step for step in recipe.forward(draft_of(workload("StatefulSet/wiki/db", spec={"serviceName": "db"}), on_both=[headless]))}
+    names = steps["trial-pod:db-0"].names
+    assert names["db-0.db.wiki"] == recipe.ITSELF
+    to_the_other = steps[f"trial-object:{names['db-1.db.wiki']}"].spec
+    assert to_the_other["selector"] == {"statefulset.kubernetes.io/pod-name": "db-1"}
+    assert 27017 in [port["port"] for port in to_the_other["ports"]]
+
+
 def test_claim_for_one_pod_starts_empty():
     taken = manifest("PersistentVolumeClaim/wiki/data", {"accessModes": ["ReadWriteOncePod"]})
     draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[taken], volumes=(DATA,))

@@ -35,3 +35,14 @@ def test_call_that_nobody_answers_is_seen():
             client.settimeout(0)
             client.connect_ex(server.getsockname())
         assert address_of(server) in probe.unanswered_calls()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+def test_connection_and_datagram_count_as_attempts():
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket(type=socket.SOCK_DGRAM) as datagrams:
+        before = probe.attempts()
+        probe.connects(address_of(server))
+        connected = probe.attempts()
+        datagrams.bind(("127.0.0.1", 0))
+        datagrams.sendto(b"?", datagrams.getsockname())
+        assert before < connected < probe.attempts()

@@ -1,0 +1,73 @@
+"""Names the addresses that the Pods of a trial have tried to reach."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model import value_at
+from portkey_migrate.moves.trial.isolation import DNS_PORT
+
+Manifest = Mapping[str, Any]
+_THIS_POD = ("127.0.0.1", "::1")
+
+
+def calls_outside(context: Context, trial: str, calls: Sequence[str], known: Mapping[str, str]) -> list[str]:
+    """The name of each HOST:PORT that lies outside the namespace `trial`. `known`: the names of some of them."""
+    if not calls:
+        return []
+    services = context.list("target", "Service")
+    pods = {value_at(pod, "status.podIP"): pod for pod in context.list("target", "Pod") if _has_own_address(pod)}
+    by_address = {service["spec"].get("clusterIP"): service for service in services}
+    names = []
+    for call in calls:
+        host, _, port = call.rpartition(":")
+        namespace = value_at(by_address.get(host) or pods.get(host), "metadata.namespace")
+        if namespace == trial or host in _THIS_POD or (namespace, port) == ("kube-system", str(DNS_PORT)):
+            continue
+        if host in by_address:
+            names.append(_name("Service", by_address[host]))
+        elif host in pods:
+            names.append(_name_of_port(pods[host], int(port), services))
+        else:
+            names.append(known.get(call, call))
+    return [*dict.fromkeys(names)]
+
+
+def _has_own_address(pod: Manifest) -> bool:
+    """A Pod that has ended still shows an address, which another one can have by now."""
+    return not pod["spec"].get("hostNetwork") and value_at(pod, "status.phase") not in ("Succeeded", "Failed")
+
+
+def _name_of_port(pod: Manifest, port: int, services: Sequence[Manifest]) -> str:
+    """Cilium replaces the address of a Service with that of a Pod before the probe sees it. No app calls the Services of `migrate`."""
+    leading_there = [service for service in services if _selects(service, pod) and port in target_ports(service["spec"], pod["spec"])]
+    leading_there.sort(key=lambda service: service["metadata"]["name"].startswith("pm-"))
+    return _name("Service", leading_there[0]) if leading_there else f"port {port} of {_name('Pod', pod)}"
+
+
+def _selects(service: Manifest, pod: Manifest) -> bool:
+    selector = service["spec"].get("selector")
+    labels = pod["metadata"].get("labels") or {}
+    return bool(selector) and service["metadata"]["namespace"] == pod["metadata"]["namespace"] and selector.items() <= labels.items()
+
+
+def target_ports(service: Manifest, pod: Manifest) -> Iterator[int]:
+    """The ports of a Pod to which a Service leads. Both arguments are specs."""
+    for port in service.get("ports") or ():
+        target = port.get("targetPort", port["port"])
+        if isinstance(target, int):
+            yield target
+        else:
+            yield from (declared["containerPort"] for declared in declared_ports(pod) if declared.get("name") == target)
+
+
+def declared_ports(pod: Manifest) -> Iterator[Manifest]:
+    """The ports that the containers in the spec of a Pod list."""
+    for container in pod["containers"]:
+        yield from container.get("ports") or ()
+
+
+def _name(kind: str, found: Manifest) -> str:
+    return f"{kind} {found['metadata']['namespace']}/{found['metadata']['name']}"

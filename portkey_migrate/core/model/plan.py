@@ -89,6 +89,7 @@ class App:
     keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": each volume itself
     accept_lost_acls: bool = False
     stop: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # the kind of an operator → the fields with which its Pods end
+    in_memory: Mapping[str, str] = field(default_factory=dict)  # a workload with Redis → whether its keys are `cache` or `data`
 
     def database(self, member: str, container: str) -> DatabaseSettings:
         """The settings of a database. `member`: the name of its workload, or its `Member.label`."""

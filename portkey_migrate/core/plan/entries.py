@@ -478,6 +478,10 @@ class AppEntry(Entry):
     keep_replaced_in: Name | None = Field(
         None, description="A claim on K3s, in the namespace of the volumes, for what a copy back replaces. Default: each volume itself."
     )
+    in_memory: dict[Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")], Literal["cache", "data"]] = Field(
+        default_factory=dict,
+        description="For each workload whose Redis or Valkey saves to no claim. `cache`: its keys may end. `data`: they may not.",
+    )
     accept_lost_acls: bool = Field(default=False, description="Copy the files also to a volume of Talos that cannot store their ACLs.")
     concurrent_shares: list[NfsFolder] = Field(
         default_factory=list, description="Shares to which other workloads write too, each as SERVER:/PATH. They go on writing while the app moves."

@@ -245,6 +245,7 @@ class _Loader:
             },
             concurrent_shares=tuple(entry.concurrent_shares),
             accept_lost_acls=entry.accept_lost_acls,
+            in_memory=entry.in_memory,
             keep_replaced_in=entry.keep_replaced_in or "",
             installed=entry.installed,
             called=entry.called,

@@ -77,7 +77,7 @@ def _digest(command: OwnCommand) -> str:
 _STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
 _ROLLBACK_KEEPS = {
-    "kept": "keeps all writes until {end}",
+    "kept": "keeps writes to volumes until {end}",
     "none": "is possible until K3s ends",
     "lost": "loses what was written on Talos",
     "unknown": "may lose what was written on Talos",

@@ -90,8 +90,8 @@ def test_measured_durations_replace_estimates() -> None:
 @pytest.mark.parametrize(
     ("method", "text"),
     [
-        (METHODS["handover"], "keeps all writes until K3s ends or the image changes"),
-        (METHODS["copy"], "keeps all writes until K3s ends, the image changes, or a machine with its old data leaves K3s"),
+        (METHODS["handover"], "keeps writes to volumes until K3s ends or the image changes"),
+        (METHODS["copy"], "keeps writes to volumes until K3s ends, the image changes, or a machine with its old data leaves K3s"),
         (METHODS["singleton"], "is possible until K3s ends"),
     ],
 )

@@ -1,5 +1,6 @@
 """An app that trusts only the proxies of K3s."""
 
+import json
 import os
 import subprocess
 from ipaddress import IPv4Network
@@ -9,12 +10,13 @@ import pytest
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare
 from portkey_migrate.traffic.answers.record import Comparison, Request, differences
-from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, lists_without_talos
+from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, lists_without_talos, remedy_for
 from tests.support.fake_clock import FakeClock
 from tests.support.vaultwarden import clusters
 
 __all__ = ["clusters"]
 K3S, TALOS = [IPv4Network("10.42.0.0/24")], [IPv4Network("10.244.1.0/24")]
+BOTH = ["10.42.0.0/16", "10.244.0.0/16"]
 
 
 @pytest.mark.parametrize(("before", "now"), [(200, 400), (302, 403)])
@@ -44,6 +46,31 @@ def test_search_finds_only_lists_of_proxies_that_lack_talos_and_prints_no_secret
     output = subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout
     assert "hunter2" not in output
     assert list(lists_without_talos(output, K3S, TALOS)) == ["variable TRUSTED_PROXIES", f"{tmp_path}/my configuration.yaml"]
+
+
+@pytest.mark.world("subprocess")
+@pytest.mark.parametrize(
+    ("stable", "pending", "is_imported", "found"),
+    [
+        (BOTH, None, True, []),
+        (BOTH[:1], None, True, [".storage/http"]),
+        (BOTH[:1], BOTH, True, [".storage/http"]),
+        ([], BOTH[:1], True, [".storage/http"]),
+        (BOTH, None, False, ["configuration.yaml"]),
+    ],
+    ids=["corrected", "not corrected", "not confirmed", "just imported", "not imported"],
+)
+def test_only_the_list_counts_that_home_assistant_uses(tmp_path, repo, stable, pending, is_imported, found):
+    data = {"stable": {"trusted_proxies": stable}, "pending": pending and {"trusted_proxies": pending}, "yaml_migration_done": is_imported}
+    (tmp_path / ".storage").mkdir()
+    (tmp_path / ".storage/http").write_text(json.dumps({"key": "http", "data": data}, indent=2))
+    (tmp_path / "configuration.yaml").write_text("http:\n  trusted_proxies: [10.42.0.0/16]\n")
+    command = ["sh", repo / "portkey_migrate/traffic/answers/find_proxies.sh", tmp_path]
+    output = subprocess.run(command, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True, check=True).stdout
+    places = list(lists_without_talos(output, K3S, TALOS))
+    assert places == [f"{tmp_path}/{name}" for name in found]
+    for place in places:
+        assert ("10.244.0.0/16 under Settings" in remedy_for(place, TALOS)) == is_imported
 
 
 def test_lasting_refusal_ends_the_wait_of_a_downtime(clusters):

@@ -21,6 +21,7 @@ from portkey_migrate.traffic.addresses.pools import ipv4_network
 #: K3s and Talos give each node a part of a network of this size.
 _USUAL_PREFIX = 16
 _NO_SETTINGS = re.compile(r"(/host)?/(dev|proc|sys|var/run/secrets)(/|$)")
+_OF_HOME_ASSISTANT = "/.storage/http"
 
 
 def networks_of_nodes(context: Context, side: str) -> list[IPv4Network]:
@@ -31,12 +32,14 @@ def networks_of_nodes(context: Context, side: str) -> list[IPv4Network]:
 def explain_refusal(before: int, now: int, of_k3s: Sequence[IPv4Network], of_talos: Sequence[IPv4Network]) -> str:
     """The likely cause and its remedy, if the status of an answer has turned to 400 or 403 and the Pod networks differ. Otherwise it is empty."""
     is_refused = HTTPStatus.OK <= before < HTTPStatus.BAD_REQUEST and now in (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN)
-    if not (is_refused and of_k3s and of_talos) or _whole(of_k3s) == _whole(of_talos):
+    if not (is_refused and of_k3s and of_talos) or pod_network(of_k3s) == pod_network(of_talos):
         return ""
-    return f"The app may trust only proxies in {_whole(of_k3s)}, the Pod network of K3s: add {_whole(of_talos)} to its list of trusted proxies"
+    return (
+        f"The app may trust only proxies in {pod_network(of_k3s)}, the Pod network of K3s: add {pod_network(of_talos)} to its list of trusted proxies"
+    )
 
 
-def _whole(parts: Sequence[IPv4Network]) -> str:
+def pod_network(parts: Sequence[IPv4Network]) -> str:
     """The Pod network that these parts are of, so that a remedy also covers the nodes that join later."""
     return listed(sorted({str(part.supernet(new_prefix=min(part.prefixlen, _USUAL_PREFIX))) for part in parts}))
 
@@ -45,20 +48,30 @@ def _whole(parts: Sequence[IPv4Network]) -> str:
 def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     """No list of trusted proxies in the app's variables or mounted files has the Pod network of K3s without that of Talos."""
     inventory, of_k3s, of_talos = inventory_of(context), networks_of_nodes(context, "source"), networks_of_nodes(context, "target")
-    if not (inventory.hosts and context.rollback_seconds and of_k3s and of_talos) or _whole(of_k3s) == _whole(of_talos):
+    if not (inventory.hosts and context.rollback_seconds and of_k3s and of_talos) or pod_network(of_k3s) == pod_network(of_talos):
         return skip("no downtime brings the app proxies in another network", cluster="both")
     script, places, unread = files(__package__).joinpath("find_proxies.sh").read_text(), [], []
+    remedies = []
     for member in inventory.members:
         pod = next(filter(is_ready, context.pods(member.ref("source"))), {})
         for container in value_at(pod, "spec.containers") or ():
             folders = [mount["mountPath"] for mount in container.get("volumeMounts") or () if not _NO_SETTINGS.match(mount["mountPath"])]
             result, name = run_in(context, pod, container["name"], "sh", "-c", script, "sh", *folders), f"{member.label}/{container['name']}"
-            places += [f"{visible(place)} of {name}" for place in lists_without_talos(result.stdout, of_k3s, of_talos)]
+            for place in lists_without_talos(result.stdout, of_k3s, of_talos):
+                places.append(f"{visible(place)} of {name}")
+                remedies.append(remedy_for(place, of_talos))
             unread += [name] if result.code else []
     if places:
-        what = f"the trusted proxies in {listed(places)} include the Pod network of K3s ({_whole(of_k3s)}), and not that of Talos"
-        return block(what, f"add {_whole(of_talos)} to that list, on K3s", cluster="both")
+        what = f"the trusted proxies in {listed(places)} include the Pod network of K3s ({pod_network(of_k3s)}), and not that of Talos"
+        return block(what, dict.fromkeys(remedies), cluster="both")
     return ok(f"found no list of proxies that lacks Talos{f'; {listed(unread)} could not be searched' if unread else ''}", cluster="both")
+
+
+def remedy_for(place: str, of_talos: Sequence[IPv4Network]) -> str:
+    """How the owner completes the list at a place that find_proxies.sh has printed."""
+    if place.endswith(_OF_HOME_ASSISTANT):
+        return f"in Home Assistant, add {pod_network(of_talos)} under Settings > System > Network, and confirm the change. YAML has no effect"
+    return f"add {pod_network(of_talos)} to that list, on K3s"
 
 
 def lists_without_talos(output: str, of_k3s: Sequence[IPv4Network], of_talos: Sequence[IPv4Network]) -> Iterator[str]:

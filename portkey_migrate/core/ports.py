@@ -80,10 +80,10 @@ class Transport(Protocol):
         """The IP addresses of a name, or of an address; none if it does not resolve."""
         ...
 
-    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
+    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443, headers: Mapping[str, str] | None = None) -> HttpReply:
         """Sends one GET to an address, with `host` as SNI and Host header. On port 80 it uses HTTP, on any other HTTPS.
 
-        It does not follow redirects and does not verify the certificate, which is part of the reply.
+        It does not follow redirects and does not verify the certificate, which is part of the reply. `headers` go with the request.
         """
         ...
 

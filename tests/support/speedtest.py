@@ -138,7 +138,7 @@ class Clusters:
     def cluster(self, name: str) -> Cluster:
         return self.source if name == "source" else self.target
 
-    def fetch(self, address: str, host: str, path: str, _timeout: float, _port: int = 443) -> HttpReply:
+    def fetch(self, address: str, host: str, path: str, _timeout: float, _port: int = 443, _headers=None) -> HttpReply:
         assert (address in (INVENTORY.source_address, INVENTORY.target_address), host) == (True, HOST)
         return self.pages.get(path, HttpReply(404, {}, b"", "cert"))
 

@@ -77,9 +77,9 @@ def test_difference_on_talos_is_reported_with_its_remedy(home, before, now, verd
 
 
 def test_app_that_fails_before_its_move_is_not_recorded(home):
-    home.both(reply=BAD_GATEWAY)
+    home.both(reply=(503, {}, b""))
     result = home.record()
-    assert (result.verdict, result.message) == ("block", f"http://{HOST}:{home.port}/ on K3s: 502")
+    assert (result.verdict, result.message) == ("block", f"http://{HOST}:{home.port}/ on K3s: 503")
     assert "answers" not in result.values
     assert "null" not in result.fix
 
@@ -278,7 +278,9 @@ def test_redirect_from_port_80_is_compared_before_the_move(home, on_talos, verdi
     home.both(tls=tls(HOST))
     plain = Home(replace(home.clusters))
     plain.k3s.reply = redirect(f"https://{HOST}/", 301)
-    home.fetch = lambda address, host, path, timeout, port: fetch(f"{address}:{home.port if port == 443 else plain.port}", host, path, timeout, port)
+    home.fetch = lambda address, host, path, timeout, port, *headers: fetch(
+        f"{address}:{home.port if port == 443 else plain.port}", host, path, timeout, port, *headers
+    )
     try:
         home.record()
         result = home.check("target-ingress-answers")
@@ -324,7 +326,7 @@ def behind_a_relay(home):
 
 @pytest.mark.parametrize(("held_for", "verdict"), [(30.2, "ok"), (10, "block"), (600, "block")])
 def test_closed_port_may_wait_only_as_long_as_a_relay_holds_it(home, monkeypatch, held_for, verdict):
-    def ask(context, _place, _address, listen, _timeout=None):
+    def ask(context, _place, _address, listen, _timeout=None, **_):
         context.clock.at += min(listen, held_for)
         return Answer(connection=CLOSED if listen > held_for else WAITS)
 
@@ -339,7 +341,7 @@ def test_closed_port_may_wait_only_as_long_as_a_relay_holds_it(home, monkeypatch
 
 def test_request_that_may_wait_at_the_relay_is_given_up_early_only_at_first(home, monkeypatch):
     context, timeouts = behind_a_relay(home), []
-    monkeypatch.setattr(asking, "ask", lambda *arguments: timeouts.append(arguments[-1]) or Answer(error="timed out"))
+    monkeypatch.setattr(asking, "ask", lambda *arguments, **_: timeouts.append(arguments[-1]) or Answer(error="timed out"))
     for _ in range(4):
         assert check_by_id("app-answers-on-target").run(context.refresh()).verdict == "not-yet"
         context.clock.at += 2

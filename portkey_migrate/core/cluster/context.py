@@ -32,7 +32,7 @@ class Context:
     key: str  # the prefix of every name that this move creates, `pm-<4 hex of the journal's lineage>-<transition>`; "" before one begins
     clock: Clock
     systems: Mapping[str, System]  # "source", "target", …; connected when the transition needs them
-    fetcher: Callable[[str, str, str, float, int], HttpReply]  # Transport.fetch
+    fetcher: Callable[..., HttpReply]  # Transport.fetch
     runner: Callable[[Sequence[str], float], CommandResult]
     app: App | None = None
     task: Task | None = None
@@ -141,7 +141,9 @@ class Context:
         """A system, for questions that change nothing. Accessors such as `kube_of` and `ceph_of` return it with its type."""
         return self.systems[name]
 
-    def fetch(self, address: str, host: str, path: str, timeout: float = 5.0, port: int = 443) -> HttpReply:
+    def fetch(self, address: str, host: str, path: str, timeout: float = 5.0, port: int = 443, headers: Mapping[str, str] | None = None) -> HttpReply:
+        if headers:
+            return self.fetcher(address, host, path, timeout, port, headers)
         return self.fetcher(address, host, path, timeout, port)
 
     def try_port(self, address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:

@@ -13,6 +13,12 @@ CLOSED, GREETS, WAITS = "closed", "greets", "waits"
 CLIENT_CERTIFICATE = "client certificate"
 
 
+def websocket_handshake(subprotocol: str) -> dict[str, str]:
+    """The headers that open a WebSocket (RFC 6455). The key can be any 16 bytes, because no message follows."""
+    headers = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "cG9ydGtleS1taWdyYXRlLg=="}
+    return headers | {"Sec-WebSocket-Protocol": subprotocol} if subprotocol else headers
+
+
 @dataclass(frozen=True)
 class Certificate:
     """The certificate that a server has presented."""
@@ -47,10 +53,20 @@ class Answer:
     certificate_is_self_signed: bool = False
     service_status: int = 0  # of a Pod behind the route's Service, asked through the API server; 0: it cannot be asked that way
     service_is_own: bool = True  # that Pod belongs to the app
+    subprotocol: str = ""  # with which the handshake of a WebSocket was accepted
+
+    @property
+    def is_websocket(self) -> bool:
+        return self.status == HTTPStatus.SWITCHING_PROTOCOLS
+
+    @property
+    def request_headers(self) -> dict[str, str]:
+        """The headers that a request needs to get this answer again."""
+        return websocket_handshake(self.subprotocol) if self.is_websocket else {}
 
     @property
     def is_success(self) -> bool:
-        return HTTPStatus.OK <= self.status < HTTPStatus.MULTIPLE_CHOICES
+        return self.is_websocket or HTTPStatus.OK <= self.status < HTTPStatus.MULTIPLE_CHOICES
 
     @property
     def is_failure(self) -> bool:

@@ -13,6 +13,7 @@ BY_ROUTES, BY_RELAYS = "routes", "relays"
 ACTIVE, STANDBY = "active", "standby"
 DEFAULT_IMAGE = "docker.io/library/haproxy:3.2-alpine"
 DEFAULT_WAIT = 30.0  # seconds for which a connection waits at an entrance for its app
+LONGEST_WAIT = 600.0
 #: The labels with which Kubernetes tells the Pods of a StatefulSet apart.
 OF_ONE_POD = ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index")
 OTHER_SIDE: Mapping[str, Side] = {"source": "target", "target": "source"}

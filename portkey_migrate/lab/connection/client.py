@@ -190,7 +190,8 @@ class LabTransport:
         answer, _ = self._lab.connection.ask({"do": "resolve", "host": host})
         return (answer["address"],) if answer["address"] else ()
 
-    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
+    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443, headers: Mapping[str, str] | None = None) -> HttpReply:
+        """No app of the lab reads `headers`."""
         header = {"do": "fetch", "address": address, "host": host, "path": path, "timeout": timeout, "port": port}
         answer, body = self._lab.connection.ask(header)
         return HttpReply(answer["status"], answer["headers"], body, answer["certificate"], answer["error"])

@@ -27,27 +27,28 @@ _IN_A_URL = "/?&=%:@+,;$!*'()[]"
 _STREAMS = ("text/event-stream", "multipart/x-mixed-replace")
 
 
-def fetch(address: str, host: str, path: str, timeout: float, port: int = _HTTPS) -> HttpReply:
+def fetch(address: str, host: str, path: str, timeout: float, port: int = _HTTPS, headers: Mapping[str, str] | None = None) -> HttpReply:
     """Uses TLS, except on port 80. Does not follow redirects. Without a reply, the status is 0 and `error` says why.
 
     `address`: an IP address. It can end with `:port` (`[::1]:port`), which replaces only the number of the port.
     """
     deadline, der = time.monotonic() + timeout, b""
-    status, headers, body, problem = 0, dict[str, str](), b"", ""
+    sent = {"Host": host, "User-Agent": f"portkey-migrate/{__version__}", "Accept": "*/*", "Connection": "close", **(headers or {})}
+    status, received, body, problem = 0, dict[str, str](), b"", ""
     try:
         with ExitStack() as open_sockets:
             connection, der = _connect(open_sockets, _split(address, port), "" if port == _HTTP else host, timeout)
-            lines = (f"GET {quote(path, safe=_IN_A_URL)} HTTP/1.1", f"Host: {host}", f"User-Agent: portkey-migrate/{__version__}")
+            lines = (f"GET {quote(path, safe=_IN_A_URL)} HTTP/1.1", *(f"{name}: {value}" for name, value in sent.items()))
             with suppress(ssl.SSLEOFError, BrokenPipeError, ConnectionResetError):  # the reason is in the alert that the next read returns
-                connection.sendall("\r\n".join((*lines, "Accept: */*", "Connection: close", "", "")).encode())
+                connection.sendall("\r\n".join((*lines, "", "")).encode())
             response = open_sockets.enter_context(http.client.HTTPResponse(connection, method="GET"))
             response.begin()
-            headers = {name.lower(): value for name, value in response.getheaders()}
-            body = b"" if headers.get("content-type", "").startswith(_STREAMS) else _body(response, connection, deadline)
+            received = {name.lower(): value for name, value in response.getheaders()}
+            body = b"" if received.get("content-type", "").startswith(_STREAMS) else _body(response, connection, deadline)
             status = response.status
     except (OSError, http.client.HTTPException, ValueError) as error:
         problem = _reason(error, timeout)
-    return HttpReply(status, headers, body, hashlib.sha256(der).hexdigest() if der else "", problem, details_of(der))
+    return HttpReply(status, received, body, hashlib.sha256(der).hexdigest() if der else "", problem, details_of(der))
 
 
 def try_port(address: str, port: int, tls_name: str, timeout: float, listen: float) -> PortReply:

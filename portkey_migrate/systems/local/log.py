@@ -128,9 +128,9 @@ class LoggedTransport:
     def resolve(self, host: str) -> Sequence[str]:
         return self.transport.resolve(host)
 
-    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443) -> HttpReply:
+    def fetch(self, address: str, host: str, path: str, timeout: float, port: int = 443, headers: Mapping[str, str] | None = None) -> HttpReply:
         with request(self.clock, "http", method="GET", address=address, host=host, path=path.partition("?")[0]) as logged_values:
-            reply = self.transport.fetch(address, host, path, timeout, port)
+            reply = self.transport.fetch(address, host, path, timeout, port, headers)
             logged_values["status"] = reply.status
             return reply
 

@@ -16,7 +16,7 @@ from portkey_migrate.apps.network.route_addresses import current_address, publis
 from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.model import AppInventory, Host, OpenPort, Ref, Side, value_at
-from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, Answer, Certificate
+from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, Answer, Certificate, websocket_handshake
 from portkey_migrate.core.model.inventory import HTTP, TCP, UDP
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.systems.kube import kube_of
@@ -133,6 +133,10 @@ _DEFAULT_PAGES = (b"404 page not found", b"default backend - 404", b"")
 _NGINX_PAGE = b"<center><h1>404 Not Found</h1></center>\r\n<hr><center>nginx</center>"
 #: With TLS 1.3 and 1.2, the alerts of a server that wants a client certificate.
 _CERTIFICATE_ALERTS = ("ALERT_CERTIFICATE_REQUIRED", "ALERT_BAD_CERTIFICATE")
+#: What a plain GET can get from a server for WebSockets alone. If it just closes the connection, the ingress controller answers 502.
+_MAY_WANT_A_WEBSOCKET = (400, 404, 405, 426, 501, 502)
+#: A broker for MQTT accepts a WebSocket only with its subprotocol.
+_SUBPROTOCOLS = ("", "mqtt")
 
 
 class PodAnswer(NamedTuple):
@@ -151,7 +155,7 @@ class PodAnswer(NamedTuple):
         return str(self.status) if self.status else f"no answer ({self.error})"
 
 
-def ask(context: Context, place: Place, address: str, listen: float, timeout: float = TIMEOUT) -> Answer:
+def ask(context: Context, place: Place, address: str, listen: float, timeout: float = TIMEOUT, *, headers: Mapping[str, str] | None = None) -> Answer:
     """One request to a place, at the address of one cluster."""
     name = place.host.asked_name if place.host is not None else ""
     uses_tls = place.host is not None and place.host.uses_tls
@@ -162,7 +166,7 @@ def ask(context: Context, place: Place, address: str, listen: float, timeout: fl
         return Answer(connection=port.connection, error=port.error, **_of_certificate(context, port.certificate_details, name))
     usual = _USUAL_PORTS["https" if uses_tls else "http"]
     with_port = address if place.port == usual else f"[{address}]:{place.port}" if ":" in address else f"{address}:{place.port}"
-    reply = context.fetch(with_port, name, place.path, timeout, usual)
+    reply = context.fetch(with_port, name, place.path, timeout, usual, headers)
     context.observations[f"certificate of {place.key} at {address}"] = reply.certificate
     return Answer(
         status=reply.status,
@@ -180,6 +184,17 @@ def last_certificate(context: Context, place: Place, address: str) -> str:
 
 
 def ask_for_the_record(context: Context, place: Place, address: str) -> Answer:
+    """The answer to a plain request, or to the handshake of a WebSocket if the place accepts only that."""
+    plain = _steady_answer(context, place, address)
+    if plain.status in _MAY_WANT_A_WEBSOCKET:
+        for subprotocol in _SUBPROTOCOLS:
+            answer = ask(context, place, address, LISTEN, headers=websocket_handshake(subprotocol))
+            if answer.is_websocket:
+                return replace(answer, subprotocol=subprotocol)
+    return plain
+
+
+def _steady_answer(context: Context, place: Place, address: str) -> Answer:
     """Asks again after a failure, which can be one lost reply, and after a redirect, whose target can hold a random part."""
     first = ask(context, place, address, LISTEN)
     if not place.path or not (first.is_failure or first.redirect):

@@ -57,7 +57,10 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
         looks = [Fix("repair the app on K3s first", f"kubectl get pods -n {shell_word(namespace)}") for namespace in inventory.namespaces]
-        return block(_joined(failing), [*looks, "if only this path fails, name one that works with `http:` in phases/apps.yaml"], **values)
+        other_path = "if only this path fails, name one that works with `http:` in phases/apps.yaml"
+        may_speak_otherwise = any(entry.answer.status == HTTPStatus.BAD_GATEWAY for entry in recorded)
+        no_path = ["if the app works but answers no GET, set `http: null` there"] if may_speak_otherwise else []
+        return block(_joined(failing), [*looks, other_path, *no_path], **values)
     record = {**{entry.place.key: entry.answer for entry in recorded}, **answers_record.read_plain_http(context, inventory, recorded)}
     answers_record.keep(context, record)
     values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in record.items()}

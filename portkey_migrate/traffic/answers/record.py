@@ -64,6 +64,8 @@ def describe(answer: Answer) -> str:
     """`302 to https://login.example.org/`, for a message."""
     if answer.login == CLIENT_CERTIFICATE:
         return "a demand for a client certificate"
+    if answer.is_websocket:
+        return f"{answer.status} (WebSocket)"
     if not answer.status:
         return _CONNECTIONS.get(answer.connection, "no answer") + (f" ({answer.error})" if answer.error else "")
     details = f" to {answer.redirect}" if answer.redirect else f" ({answer.login} login)" if answer.login else ""
@@ -320,7 +322,7 @@ class Comparison:
         has_https = any(other.path and other.url == place.url.replace("http:", "https:", 1) != place.url for other in self.places)
 
         def send() -> list[Difference]:
-            now = asking.ask(self.context, place, address, listen, self.timeout)
+            now = asking.ask(self.context, place, address, listen, self.timeout, headers=before.request_headers if before is not None else None)
             is_unused = before is not None and (before.connection, now.connection) == (CLOSED, WAITS) and self._waits_in_vain(place, address)
             return [] if is_unused else list(differences(place, side, before, now, has_https=has_https))
 

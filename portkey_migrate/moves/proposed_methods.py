@@ -12,27 +12,15 @@ from portkey_migrate.apps.nodes.machine_data import data_folders, only_node, sin
 from portkey_migrate.apps.storage.nfs import overlap, share_of, shares_of_pod
 from portkey_migrate.apps.storage.ways import Ways, storage_of
 from portkey_migrate.apps.workloads.members import replicated_claims
+from portkey_migrate.apps.workloads.single_programs import SINGLE, why_single
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, REBIND
 from portkey_migrate.data.databases.servers import engine_of
-from portkey_migrate.data.discovery import pod_specs, volume_of
+from portkey_migrate.data.discovery import volume_of
 
-#: Programs of which only one cluster may run one, by a part of their image's name, and what happens otherwise.
-SINGLE = {
-    "external-dns": "two of them overwrite each other's DNS records",
-    "cloudflared": "the tunnel sends requests to any cluster that is connected",
-    "tailscale/tailscale": "its key belongs to one device",
-    "zerotier": "it is one member of its network",
-    "renovate": "two of them open the same pull requests",
-    "actions-runner": "GitHub gives a job to any runner",
-    "gitlab-runner": "GitLab gives a job to any runner",
-    "alertmanager": "two of them send each alert twice",
-    "ddclient": "two of them overwrite each other's DNS records",
-    "ddns": "two of them overwrite each other's DNS records",
-}
 _SINGLE_KINDS = {"Alertmanager": SINGLE["alertmanager"], "AutoscalingRunnerSet": SINGLE["actions-runner"]}
 
 
@@ -40,7 +28,7 @@ class Proposal(NamedTuple):
     method: str
     reason: str  # a comment in the plan; "": the method explains itself
     tell: str
-    settings: Mapping[str, Any]  # further keys of the app's entry: `volumes` and `concurrent-shares`
+    settings: Mapping[str, Any]  # further keys of the app's entry: `volumes`, `databases` and `concurrent-shares`
     uncopied_folders: tuple[str, ...]  # of its nodes, which cannot be copied: those of a DaemonSet, and single files
     databases: tuple[str, ...]  # their engines
 
@@ -71,6 +59,8 @@ class _Proposer:
         settings: dict[str, Any] = {"volumes": corrected} if corrected and (copied or folders or has_cluster) else {}
         if concurrent := sorted(share for share in shares - set(map(share_of, copied)) if self._has_other_writers(share, app)):
             settings["concurrent-shares"] = concurrent
+        if sidecars := dict(self._sidecar_databases(app)):
+            settings["databases"] = sidecars
         down = f"{app.name.replace('-', ' ').capitalize()} is not available for"
         if copied or folders:
             warning = ". The claims with `copy` below have files in common, and get separate copies" if separated else ""
@@ -126,17 +116,24 @@ class _Proposer:
         return any(overlap(share, other) and not set(writers).issubset(app.workloads) for other, writers in self._writers.items())
 
     def _databases(self, app: AssignedApp) -> tuple[str, ...]:
-        engines = (engine_of(container, spec) for spec in pod_specs(self._assignment, app) for container in spec["containers"])
+        engines = map(engine_of, self._assignment.programs_of(*app.workloads))
         return tuple(dict.fromkeys(filter(None, (*engines, *("postgres" for key in app.workloads if key.kind == POSTGRES_CLUSTER)))))
+
+    def _sidecar_databases(self, app: AssignedApp) -> Iterator[tuple[str, str]]:
+        """The servers among the init containers, which the plan has to name."""
+        for workload in app.workloads:
+            for program in self._assignment.programs_of(workload):
+                if program.is_init and (engine := engine_of(program)):
+                    yield f"{workload.name}/{program.name}", engine
 
     def _why_single(self, app: AssignedApp) -> str:
         """Why only one cluster may run an app without data; "" if both may."""
-        images = [str(spec["containers"][0].get("image", "")) for spec in pod_specs(self._assignment, app)]
+        programs = self._assignment.programs_of(*app.workloads)
         jobs = [key for key in (*app.owned, *app.created) if key.kind == "Job" and key not in self._assignment.index.owners]
         reasons = [
             *(_SINGLE_KINDS[workload.kind] for workload in app.workloads if workload.kind in _SINGLE_KINDS),
-            *("only one cluster can have its device" for spec in pod_specs(self._assignment, app) if has_portable_device(spec)),
-            *(why for image in images for part, why in SINGLE.items() if part in image),
+            *("only one cluster can have its device" for program in programs if has_portable_device(program.pods, program.entries)),
+            *(why if program is programs[0] else f"container {program.name}: {why}" for program in programs if (why := why_single(program))),
             *(f"its Job {job.name} would run on both clusters" for job in jobs),
             *(["it runs at fixed times"] if all(workload.kind == "CronJob" for workload in app.workloads) else []),
             *(f"Kubernetes never runs its {key.kind} {key.name} twice" for key in app.workloads if _runs_alone(key, self._assignment)),

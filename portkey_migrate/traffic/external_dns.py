@@ -8,9 +8,11 @@ from typing import Any
 
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.network.routes import ANY_HOST, ROUTE_KINDS, rules_of
+from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.cluster.workloads import is_on
 from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import escape_key, value_at
@@ -18,11 +20,13 @@ from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube.secret import is_masked
 
 EXCLUDE = annotation_path("external-dns.alpha.kubernetes.io/exclude")
 _PUBLISHED = (*ROUTE_KINDS, "Service")
 _NO_REGISTRY = "any, because of --registry=noop"
 _OWNER, _POLICY, _REGISTRY = "--txt-owner-id", "--policy", "--registry"
+_VARIABLES = {_OWNER: "EXTERNAL_DNS_TXT_OWNER_ID", _POLICY: "EXTERNAL_DNS_POLICY", _REGISTRY: "EXTERNAL_DNS_REGISTRY"}
 #: The annotation that sets the address of a Service's names, and the one with these names. Version 0.22 has dropped `alpha`.
 DNS_TARGETS = {
     f"metadata.annotations.{prefix}/target": f"metadata.annotations.{prefix}/hostname"
@@ -40,7 +44,7 @@ def dns_names_are_kept(context: Context) -> CheckResult:
     """If the app is an external-dns that deletes records of its owner, the target has a route for each host of the source."""
     policies, is_created, deletes = [], True, False
     for member in inventory_of(context).members:
-        on_source, on_target = (_arguments(context.get(member.ref(side)).object or {}) for side in ("source", "target"))
+        on_source, on_target = (_arguments(context, side, context.get(member.ref(side)).object or {}) for side in ("source", "target"))
         arguments = on_source if on_target is None else on_target
         if arguments is not None:
             is_created = is_created and on_target is not None
@@ -88,16 +92,25 @@ def dns_has_one_owner(context: Context) -> CheckResult:
 
 def _owners(context: Context, side: str) -> set[str]:
     """The owner id of each external-dns that runs. Without a registry, it takes every record for its own."""
-    running = (_arguments(one) for one in context.list(side, "Deployment") if is_on(one))
+    running = (_arguments(context, side, one) for one in context.list(side, "Deployment") if is_on(one))
     return {_NO_REGISTRY if arguments[_REGISTRY] == "noop" else arguments[_OWNER] for arguments in running if arguments is not None}
 
 
-def _arguments(deployment: Mapping[str, Any]) -> dict[str, str] | None:
-    """The value of each flag of external-dns, with its defaults; None if the workload does not run it."""
-    containers = value_at(deployment, "spec.template.spec.containers") or []
-    found = [container for container in containers if "external-dns" in str(container.get("image", ""))]
-    words = (word for container in found for key in ("command", "args") for arg in container.get(key) or () for word in str(arg).split("=", 1))
-    return {_OWNER: "default", _POLICY: "sync", _REGISTRY: "txt", **dict(pairwise(words))} if found else None
+def _arguments(context: Context, side: str, workload: Mapping[str, Any]) -> dict[str, str] | None:
+    """The value of each flag of external-dns, also from its variables and defaults; None if the workload does not run it."""
+    entries = live_entries(context, side, value_at(workload, "metadata.namespace") or "")
+    programs = [program for program in running_programs(value_at(workload, "spec.template.spec") or {}, entries) if "external-dns" in program.image]
+    flags = {_OWNER: "default", _POLICY: "sync", _REGISTRY: "txt"}
+    words = []
+    for program in programs:
+        variables = program.variables
+        flags |= {flag: variables[name] for flag, name in _VARIABLES.items() if variables.get(name)}
+        for word in program.words:
+            words += word.split("=", 1)
+    flags.update(pairwise(words))
+    if is_masked(flags[_POLICY]):  # it may be the one that deletes
+        flags[_POLICY] = "sync"
+    return flags if programs else None
 
 
 def _excluded(context: Context) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import Any
@@ -15,7 +14,7 @@ from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.cluster.workloads import containers_of
+from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -29,17 +28,16 @@ from portkey_migrate.traffic.addresses.pools import ipv4_network
 from portkey_migrate.traffic.answers.trusted_proxies import networks_of_nodes
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
-_ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2}(?!\d))?(?!\.?\w)")
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
 #: Kubernetes gives the first 256 addresses of a large range only to Services that ask for them (facts/kubernetes#fixed-cluster-ips).
 _FIXED_BAND = 24
 
 
 def read_network_needs(assigned: AssignedApp, assignment: Assignment, context: Context) -> NetworkNeeds:
-    """Settings are searched in the environment, the arguments, the DNS settings and the ConfigMaps of the app, and not in Secrets or files."""
+    """Settings are searched in the programs, the DNS settings and the ConfigMaps of the app, and not in its volumes."""
     own = [key for key in (*assigned.of_kind("Service"), *assigned.created) if key.kind == "Service"]
     called = {key for workload in assigned.workloads for key in assignment.calls_of(workload) if assignment.places[key].assignment != "platform"}
-    named = {network for text in _settings(assigned, assignment) for found in _ADDRESS.findall(text) if (network := ipv4_network(found))}
+    named = set(networks_in("\n".join(_settings(assigned, assignment))))
     services = context.remembered("Services by cluster IP", lambda: _by_cluster_ip(assignment))
     of_pods = [network for node in assignment.index.of_kind("Node") if (network := _network(assignment.objects[node], "spec.podCIDR"))]
     cluster_ips = {str(network.network_address) for network in named if network.num_addresses == 1} | set(_fixed(own, assignment))
@@ -68,10 +66,9 @@ def _settings(assigned: AssignedApp, assignment: Assignment) -> Iterator[str]:
     for workload in assigned.workloads:
         for pods in assignment.pods_of(workload):
             yield str([pods.spec.get("dnsConfig"), pods.spec.get("hostAliases")])
-            for container in containers_of(pods.spec):
-                yield from map(str, [*(container.get("command") or []), *(container.get("args") or [])])
-                yield from (str(variable.get("value")) for variable in container.get("env") or [])
-    for key in assigned.of_kind("ConfigMap"):
+    for program in assignment.programs_of(*assigned.workloads):
+        yield from program.texts
+    for key in assigned.of_kind("ConfigMap"):  # also those that it reads from the API server
         yield from map(str, (assignment.objects[key].get("data") or {}).values())
 
 

@@ -19,6 +19,7 @@ from portkey_migrate.apps.assignment.selection import Problem, Selecting, Select
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.objects.object_rules import is_untouched_account
 from portkey_migrate.core.cluster.names import ARGOCD
+from portkey_migrate.core.cluster.programs import Program
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Plan, value_at
@@ -119,8 +120,12 @@ class Assignment:
         """The Pods of a workload: its template, or those of what its operator has created."""
         return self.index.workloads.get(workload, ())
 
+    def programs_of(self, *workloads: ObjectKey) -> list[Program]:
+        """Each container of these workloads, with its settings."""
+        return [*self.index.programs_of(*workloads)]
+
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
-        """The Services that a workload names in its environment, its arguments and its ConfigMaps, also by their short names."""
+        """The Services that a workload names in its settings, also by their short names."""
         return self._cluster.references.calls_of(workload)
 
     def companions_of(self, key: ObjectKey) -> Collection[ObjectKey]:

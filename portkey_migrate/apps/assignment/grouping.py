@@ -8,11 +8,12 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
 from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
-from portkey_migrate.apps.assignment.platform_parts import image_name, main_image
+from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.network.routes import ANY_HOST, rules_of
 from portkey_migrate.apps.nodes.machine_data import data_folders
 from portkey_migrate.apps.storage.ways import Ways
+from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -103,11 +104,12 @@ class Grouping:
 
     def _is_store(self, key: ObjectKey) -> bool:
         """Whether a workload is a database or a cache. An app that has one in its own Pod is not."""
-        containers = [container for pods in self._index.workloads[key] for container in pods.spec["containers"]]
-        programs = [(container.get("name"), image_name(str(container.get("image", ""))).rpartition("/")[2]) for container in containers]
-        others = [f"{name} {image}" for name, image in programs if not _STORES.fullmatch(image)]
+        programs = [program for program in self._index.programs_of(key) if program.keeps_running]
+        beside = (program for program in programs if not program.is_init and not _STORES.fullmatch(program.short_image))
+        others = [f"{program.name} {program.short_image}" for program in beside]
+        has_server = any(_STORES.fullmatch(program.short_image) for program in programs)
         is_operated = key.kind not in CONTROLLERS  # an operator adds containers of its own
-        return key.kind != "CronJob" and len(others) < len(programs) and (is_operated or all(map(_BESIDE_A_STORE.search, others)))
+        return key.kind != "CronJob" and has_server and (is_operated or all(map(_BESIDE_A_STORE.search, others)))
 
     def _join_stores(self) -> None:
         """Joins a database or a cache with its users, if these are parts of one app. One that several apps use is an app of its own."""
@@ -144,9 +146,11 @@ class Grouping:
 
     def _environments(self, group: Sequence[ObjectKey]) -> set[tuple[str, str]]:
         """The namespace and the name of each ConfigMap and Secret from which workloads take all variables."""
-        containers = (container for key in group for pods in self._index.workloads[key] for container in pods.spec["containers"])
-        sources = (source for container in containers for source in container.get("envFrom") or ())
-        return {(group[0].namespace, value_at(source, "configMapRef.name") or value_at(source, "secretRef.name")) for source in sources}
+        found = set()
+        for program in self._index.programs_of(*group):
+            if program.keeps_running:  # unrelated apps create their databases in init containers, with one Secret of the server
+                found |= {(group[0].namespace, name) for _, name in program.environments}
+        return found
 
     # ---- what holds one app, and not a collection of apps ----
 

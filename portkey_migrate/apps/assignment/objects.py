@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.cluster.programs import Entries, Program, programs_of
 from portkey_migrate.core.cluster.selectors import selects_labels
 from portkey_migrate.core.cluster.shared_context import OBJECTS_OF
 from portkey_migrate.core.cluster.workloads import WORKLOADS, owner_of
@@ -17,6 +18,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.listings import INCOMPLETE
+from portkey_migrate.systems.kube.mentions import MENTIONS
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
@@ -199,6 +201,16 @@ class ObjectIndex:
         found = self._named.get((short, namespace, name)) or self._named.get((short, "", name)) or []
         exact = [key for key in found if key.kind.lower() == kind.lower()]
         return next(iter(exact or [key for key in found if not group or "." not in key.kind]), None)
+
+    def entries(self, namespace: str) -> Entries:
+        """The ConfigMaps of a namespace, and what its Secrets mention."""
+        return lambda kind, name: self.objects.get(ObjectKey(kind, namespace, name), {}).get(MENTIONS if kind == "Secret" else "data") or {}
+
+    def programs_of(self, *workloads: ObjectKey) -> Iterator[Program]:
+        """Each container of these workloads, with its settings."""
+        for workload in workloads:
+            for pods in self.workloads.get(workload, ()):
+                yield from programs_of(pods.spec, self.entries(workload.namespace))
 
     def top(self, key: ObjectKey) -> ObjectKey:
         """The last of an object's owners, or the object itself."""

@@ -11,6 +11,7 @@ from typing import Any
 from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.references import References
+from portkey_migrate.core.cluster.programs import image_name, running_programs
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
@@ -100,12 +101,6 @@ _RENAMED_KINDS = frozenset({"Replica", "IPAddressPool", "CiliumLoadBalancerIPPoo
 _MADE_FOR_TAILSCALE = "tailscale.com/managed"
 
 
-def image_name(image: str) -> str:
-    """The name of an image without its tag and digest. K3s' prefix for its copies of other projects' images is removed."""
-    folder, slash, last = image.partition("@")[0].lower().rpartition("/")
-    return f"{folder}{slash}{last.partition(':')[0].removeprefix('mirrored-')}"
-
-
 @cache
 def product_of_image(image: str) -> str:
     """The product of the platform that an image belongs to; "" if none."""
@@ -114,8 +109,8 @@ def product_of_image(image: str) -> str:
 
 
 def main_image(pods: Pods) -> str:
-    """The image of the first container that is no sidecar of Kubernetes."""
-    images = [str(container.get("image", "")) for container in pods.spec["containers"]]
+    """The image of the first container that is no sidecar of Kubernetes. An app with a proxy beside it is no part of the platform."""
+    images = [program.image for program in running_programs(pods.spec)]
     return next((image for image in images if not _SIDECAR.search(image_name(image))), images[0])
 
 
@@ -181,7 +176,7 @@ def _product(key: ObjectKey, index: ObjectIndex, references: References) -> str:
 
 def _role(key: ObjectKey, templates: Sequence[Pods], references: References) -> str:
     """What a workload of an unknown product does for the cluster: `csi`, `agent` or `operator`. "" if it looks like an app."""
-    if any(_SIDECAR.search(name := image_name(str(container.get("image", "")))) and "csi-" in name for container in templates[0].spec["containers"]):
+    if any(_SIDECAR.search(program.short_image) and "csi-" in image_name(program.image) for program in running_programs(templates[0].spec)):
         return "csi"
     if key.kind not in ("Deployment", "StatefulSet", "DaemonSet") or references.of_kind(key, CLAIM):
         return ""

@@ -13,6 +13,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.objects import CLAIM, LabelIndex, Object, ObjectIndex, annotations_of, labels_of, short_kind
 from portkey_migrate.apps.network.routes import GATEWAY_API, OF_TRAEFIK, ROUTE_KINDS, TRAEFIK_GROUPS, other_backends, parts_of, rules_of
+from portkey_migrate.core.cluster.named_addresses import services_in
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
@@ -58,8 +59,6 @@ _NOT_SEARCHED = frozenset({"values", "valuesObject", "parentRefs", "dependsOn", 
 _SECRETS_OF_A_VOLUME = ("secretName", "secretRef.name", "nodePublishSecretRef.name", "volumeAttributes.secretName")
 _NETWORKS = "k8s.v1.cni.cncf.io/networks"
 _SUFFIX = re.compile(r"(refs?|name|s)$")
-#: A host name in a URL, a host name with a port, or a whole text that is a name.
-_HOST = re.compile(r"(?:(?<=://)(?:[^/@\s]*@)?|(?<![\w.:/@-]))([a-z0-9][a-z0-9.-]*)(:\d+)?(?![\w.-])", re.IGNORECASE)
 
 
 class References:
@@ -69,7 +68,7 @@ class References:
         self._index = index
         self.companions: dict[ObjectKey, set[ObjectKey]] = defaultdict(set)
         self._services = LabelIndex((key, labels_of(index.objects[key])) for key in index.of_kind("Service"))
-        self._named_in: dict[ObjectKey, set[ObjectKey]] = {}
+        self._named_in: dict[tuple[str, str], set[ObjectKey]] = {}
         numbered = ((claim, *claim.name.rpartition("-")) for claim in index.of_kind(CLAIM))
         self._claims_by_template = grouped(((claim.namespace, template), claim) for claim, template, _, ordinal in numbered if ordinal.isdigit())
         readers: Mapping[str, Callable[[ObjectKey, Object], None]] = {
@@ -105,30 +104,18 @@ class References:
         return [route for service in self.of_kind(workload, "Service") for route in self.of_kind(service, *ROUTE_KINDS)]
 
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
-        """The Services that a workload names in its environment, its arguments and its ConfigMaps."""
+        """The Services that a workload names in its settings."""
         called: set[ObjectKey] = set()
-        for pods in self._index.workloads.get(workload, ()):
-            for container in containers_of(pods.spec):
-                texts = [*(container.get("command") or []), *(container.get("args") or []), *(env.get("value") for env in container.get("env") or [])]
-                called.update(service for text in texts if text for service in self._services_in(str(text), workload.namespace))
-            for name, _ in settings_of(pods.spec, "ConfigMap"):
-                called |= self._calls_of_config_map(ObjectKey("ConfigMap", workload.namespace, name))
+        for program in self._index.programs_of(workload):
+            for text in program.texts:
+                called |= self._services_in(text, workload.namespace)
         return called
 
-    def _calls_of_config_map(self, key: ObjectKey) -> set[ObjectKey]:
-        if key not in self._named_in:
-            texts = (self._index.objects.get(key, {}).get("data") or {}).values()
-            self._named_in[key] = {service for text in texts for service in self._services_in(str(text), key.namespace)}
-        return self._named_in[key]
-
-    def _services_in(self, text: str, namespace: str) -> Iterator[ObjectKey]:
-        """The Services that a text names. A name without a namespace needs a URL or a port, or must be the whole text."""
-        for match in _HOST.finditer(text):
-            name, _, rest = match[1].lower().partition(".")
-            place, _, domain = rest.partition(".")
-            is_address = domain.partition(".")[0] in ("", "svc") if rest else match[2] or match[0] == text or text.endswith("://", 0, match.start())
-            if is_address and (service := ObjectKey("Service", place or namespace, name)) in self._index.objects:
-                yield service
+    def _services_in(self, text: str, namespace: str) -> set[ObjectKey]:
+        """A text is searched once, because many workloads can mount one large ConfigMap."""
+        if (text, namespace) not in self._named_in:
+            self._named_in[text, namespace] = {service for service in services_in(text, namespace) if service in self._index.objects}
+        return self._named_in[text, namespace]
 
     def _link(self, first: ObjectKey | None, second: ObjectKey | None) -> None:
         if first in self._index.objects and second in self._index.objects and first is not None and second is not None:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
+from portkey_migrate.core.cluster.programs import programs_of
+from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.model.relays import OF_ONE_POD
 
 CILIUM = "cilium"
@@ -23,7 +24,9 @@ def policy_enforcer(context: Context, side: str) -> str | None:
     daemon_sets = readable(context, side, "DaemonSet")
     if daemon_sets is None:
         return None
-    images = [str(container.get("image")) for found in daemon_sets for container in containers_of(pod_spec("DaemonSet", found))]
+    images = []
+    for found in daemon_sets:
+        images += [program.image for program in programs_of(pod_spec("DaemonSet", found))]
     return next((word for word in _ENFORCERS if any(word in image for image in images)), "")
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 
@@ -45,7 +46,7 @@ def _smb_address(attributes: Mapping[str, str]) -> str:
 
 def shares_of_pod(pods: Mapping[str, Any], claims: Mapping[str, str]) -> Iterator[tuple[str, bool]]:
     """Each folder that a Pod mounts, and whether it can write to it. `claims`: the folders of the claims in its namespace."""
-    if any(variable["name"] == _OF_PROVISIONER for container in containers_of(pods) for variable in container.get("env") or ()):
+    if any(program.has_variable(_OF_PROVISIONER) for program in programs_of(pods)):
         return
     mounts = [mount for one in containers_of(pods) for mount in one.get("volumeMounts") or []]
     for volume in pods.get("volumes") or []:

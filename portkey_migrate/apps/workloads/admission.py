@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from posixpath import normpath
 from typing import Any
 
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.nodes.devices import has_portable_device
 from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import labels_on_talos, named_nodes, with_node_names
@@ -86,7 +87,15 @@ def waits_for_device(context: Context, spec: Spec) -> bool:
     """Whether the plan has a device of these Pods carried to Talos in the downtime. Older plans have `while-stopped` for any node selector."""
     resources = [name for container in containers_of(spec) for name in value_at(container, "resources.limits") or () if "/" in name]
     has_device = bool(resources) or has_portable_device(spec) or any(_DETECTED_LABEL in demand for demand in demands_of(spec))
-    return context.app is not None and bool(context.app.usb or (context.app.while_stopped and has_device))
+    if context.app is None:
+        return False
+    return bool(context.app.usb or (context.app.while_stopped and (has_device or _is_told_of_a_device(context, spec))))
+
+
+def _is_told_of_a_device(context: Context, spec: Spec) -> bool:
+    """Whether a ConfigMap or a Secret names the device, as `migrate init` has found."""
+    index = read_assignment(context, context.app).index
+    return any(has_portable_device(spec, index.entries(namespace)) for namespace in inventory_of(context).namespaces)
 
 
 def starting_members(inventory: AppInventory) -> list[Member]:

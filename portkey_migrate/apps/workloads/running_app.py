@@ -10,11 +10,13 @@ from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.apps.nodes.waiting import WAITS, before_the_drain
 from portkey_migrate.apps.storage.nfs import share_of, shares_of_pod
 from portkey_migrate.apps.workloads.scaling import replicas_now
+from portkey_migrate.apps.workloads.single_programs import why_single
 from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import is_off, is_selected, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.core.errors import Blocked, NotServed
-from portkey_migrate.core.hints import Fix, arguments, file_lines
+from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, matches, products, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
@@ -55,9 +57,12 @@ def app_is_as_planned(context: Context) -> CheckResult:
 def app_keeps_no_data(context: Context) -> CheckResult:
     """No member has a volume that outlives its Pod, apart from shares and inline CSI volumes that it only reads: this method does not move data."""
     volumes_found = []
+    single = []
     for member in inventory_of(context).members:
         workload = context.get(member.ref("source")).object or {}
         spec = pod_spec(member.kind, workload)
+        if member.replicas:
+            single += [f"container {program.name} of {member.name} ({why})" for program in programs_of(spec) if (why := why_single(program))]
         only_read = {share for share, _ in shares_of_pod(spec, {})} - {share for share, writes in shares_of_pod(spec, {}) if writes}
         volumes = [volume for volume in spec.get("volumes") or [] if share_of(volume) not in only_read and not value_at(volume, "csi.readOnly")]
         volumes_found += [f"{member.name}: {volume['name']} ({kind})" for volume in volumes for kind in _KEEPS if volume.get(kind)]
@@ -70,6 +75,8 @@ def app_keeps_no_data(context: Context) -> CheckResult:
         return block(
             f"the app has volumes: {'; '.join(volumes_found)}", "use a method that moves the app's data (phases/apps.yaml: method)", **values
         )
+    if single and context.app is not None and context.app.method == "stateless" and not context.plan.all_at_once:
+        return warn(f"both clusters would run {'; '.join(single)}", FileEdit(to_copy="phases/apps.yaml: method: singleton"), **values)
     return ok("the app has no volume", **values)
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from portkey_migrate.apps.workloads.in_containers import run_in
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import END_IS_KNOWN, CheckResult
 from portkey_migrate.core.text import duration
@@ -24,7 +25,7 @@ def grace_period(pod: Mapping[str, Any]) -> int:
 
 def certain_delays(context: Context, pod: Mapping[str, Any]) -> Iterator[tuple[int, str]]:
     """Each reason why a Pod of K3s will not end at once, after the seconds that it takes."""
-    for container in pod["spec"]["containers"]:
+    for container in (program.spec for program in running_programs(pod["spec"])):
         hook, name = value_at(container, "lifecycle.preStop"), container["name"]
         sleeps = re.search(r"(?:^|-c )(?:\S*/)?sleep (\d+)", " ".join(value_at(hook, "exec.command") or ()))
         if seconds := int(sleeps[1] if sleeps else value_at(hook, "sleep.seconds") or 0):

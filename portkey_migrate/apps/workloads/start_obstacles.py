@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator
 
@@ -12,7 +11,7 @@ from portkey_migrate.apps.workloads.scaling import replicas_now
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
-from portkey_migrate.core.cluster.workloads import containers_of, is_selected, pod_spec
+from portkey_migrate.core.cluster.workloads import is_selected, pod_spec
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
@@ -61,9 +60,7 @@ def app_starts_without_its_hosts(context: Context) -> CheckResult:
         return skip("no workload can wait for another one in a downtime", cluster="source")
     assignment = read_assignment(context, context.app)
     for key in keys:
-        containers = (container for pods in assignment.pods_of(key) for container in containers_of(pods.spec))
-        files = [value_at(assignment.objects.get(other), "data") for other in assignment.companions_of(key) if other.kind == "ConfigMap"]
-        settings = json.dumps([files, *(container.get(part) for container in containers for part in ("env", "command", "args"))])
+        settings = "\n".join("\n".join(program.texts) for program in assignment.programs_of(key))
         for host in (host for host in inventory.hosts if re.search(rf"(?<![\w.@-]){re.escape(host.name)}(?![\w.-])", settings)):
             service = assignment.objects.get(ObjectKey("Service", host.namespace, host.service))
             if service and not is_selected(key.kind, assignment.objects.get(key, {}), service):
@@ -92,9 +89,10 @@ def awaited_jobs_are_on_target(context: Context) -> CheckResult:
 
 def _awaited_jobs(workload: ObjectKey, assignment: Assignment) -> list[ObjectKey]:
     spec = pod_spec(workload.kind, assignment.objects.get(workload))
-    commands = [container.get(part) for container in containers_of(spec) for part in ("command", "args")]
-    variables = [variable.get("value") for container in spec.get("initContainers") or () for variable in container.get("env") or ()]
-    words = re.findall(r"[\w.-]+", " ".join([*(word for command in commands for word in command or ()), *filter(None, variables)]))
+    words = []
+    for program in assignment.programs_of(workload):
+        # The settings of a running app, such as a dashboard, can name a Job without waiting for it.
+        words += re.findall(r"[\w.-]+", " ".join(program.words if program.keeps_running else program.texts))
     jobs = [job for word in dict.fromkeys(words) if (job := ObjectKey("Job", workload.namespace, word)) in assignment.objects]
     return jobs if jobs and _may_read_jobs(workload.namespace, spec.get("serviceAccountName") or "default", assignment) else []
 

@@ -85,7 +85,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         nodes=_nodes(app, assignment),
         addresses=tuple(dict.fromkeys(addresses)),
         moving_addresses=tuple(published_addresses(assignment.objects[key])[0] for key in own_services if can_move(key, own_services, assignment)),
-        carries_device=any(map(has_portable_device, pod_specs(assignment, app))),
+        carries_device=any(has_portable_device(program.pods, program.entries) for program in assignment.programs_of(*app.workloads)),
     )
 
 
@@ -115,7 +115,7 @@ def _probed_path(app: AssignedApp, assignment: Assignment, backend: Backend) -> 
         return "/"
     target = port.get("targetPort", port["port"])
     served = (workload for workload in app.workloads if backend.service in assignment.companions_of(workload))
-    for container in (container for workload in served for pods in assignment.pods_of(workload) for container in pods.spec["containers"]):
+    for container in (program.spec for program in assignment.programs_of(*served)):
         numbers = {declared.get("name"): declared["containerPort"] for declared in container.get("ports") or []}
         probe = value_at(container, "readinessProbe.httpGet") or {}
         if probe and numbers.get(probe.get("port"), probe.get("port")) == numbers.get(target, target):

@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.systems.helm import RELEASE, merged, texts_in
+from portkey_migrate.systems.helm import RELEASE, merged
 from portkey_migrate.systems.kube.helm_values import ChartValues, chart_source
 
 #: Products whose other charts would act outside the cluster, or start the apps: flux-operator, argocd-image-updater.
@@ -133,7 +133,7 @@ def _for_each_class(component: Component, workloads: Sequence[ObjectKey], home: 
     classes = sorted(home.source.all("IngressClass"), key=lambda found: found["metadata"]["name"] != "nginx")
     for found in classes:
         name, argument = found["metadata"]["name"], f"--controller-class={value_at(found, 'spec.controller')}"
-        if own := [key for key in workloads if argument in texts_in(home.assignment.pods_of(key)[0].spec["containers"])]:
+        if own := [key for key in workloads if any(argument in program.words for program in home.assignment.programs_of(key))]:
             usual = _usual(component, own, home)
             yield usual if name == "nginx" else replace(usual, name=f"ingress-nginx-{name.removeprefix('nginx-')}", ingress_class=found)
 

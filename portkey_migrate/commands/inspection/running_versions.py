@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.apps.assignment.objects import Object, labels_of, pod_template
-from portkey_migrate.apps.assignment.platform_parts import image_name, main_image
+from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import COMPONENTS, Component, component_of
+from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey

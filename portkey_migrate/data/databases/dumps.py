@@ -9,6 +9,7 @@ from typing import ClassVar
 from portkey_migrate.apps.storage.helper_pods import trial
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.sizes import mebibytes
@@ -71,7 +72,7 @@ class TryDump(DumpDatabase):
     def sent_only(self, context: Context) -> Fields:
         place = super().sent_only(context)
         server = context.get(Ref("source", "Pod", self.namespace, place["pod"])).object
-        images = {container["name"]: container["image"] for container in value_at(server, "spec.containers") or ()}
+        images = {program.name: program.image for program in running_programs(value_at(server, "spec") or {})}
         container = {
             "name": "trial",
             "image": images.get(self.container, ""),

@@ -16,6 +16,7 @@ from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.storage.helper_pods import HelperPods, failure_of_pod, part
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.core.cluster.context import Context, is_finished, is_ready
+from portkey_migrate.core.cluster.programs import Program, running_programs
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER, is_primary_pod
 from portkey_migrate.core.errors import Blocked, Conflict, SendRefused, Unreachable
 from portkey_migrate.core.model import App, Change, Database, Observation, Ref, value_at
@@ -191,19 +192,16 @@ _SERVERS = {
 _TOOLS = re.compile("exporter|backup|dump|operator|client|proxy|router|admin|workbench|init|postgrest|toolkit")
 _CLIENT_COMMAND = re.compile(r"\b(pg_dump|pg_dumpall|pg_basebackup|psql|mysqldump|mariadb-dump|sleep|crond?)\b")
 _SERVER_COMMAND = re.compile(r"entrypoint|run\.sh|\b(mysqld|mariadbd|pg_ctl)\b|(^|exec )postgres\b")
-_WITHOUT_DATA = {"emptyDir", "configMap", "secret", "projected", "downwardAPI", "ephemeral", "image", "csi"}
 
 
-def engine_of(container: Mapping[str, Any], pods: Mapping[str, Any]) -> str:
-    """The engine that runs in a container of Pods with this spec; "" if it is no database, or keeps no data."""
-    name = str(container.get("image", "")).partition("@")[0].rpartition("/")[2].partition(":")[0].lower()
-    command = " ".join([*(container.get("command") or ()), *(container.get("args") or ())])
+def engine_of(program: Program) -> str:
+    """The engine that runs in a container; "" if it is no database, or keeps no data."""
+    name = program.short_image
+    command = " ".join(program.words)
     is_client = _CLIENT_COMMAND.search(command) and not _SERVER_COMMAND.search(command)
-    if _TOOLS.search(name) or is_client or pods.get("restartPolicy", "Always") != "Always":
+    if _TOOLS.search(name) or is_client or not program.keeps_running or program.pods.get("restartPolicy", "Always") != "Always":
         return ""
-    # A mount without a volume in the spec is a claim of a StatefulSet.
-    transient = {volume["name"] for volume in pods.get("volumes") or () if _WITHOUT_DATA & volume.keys()}
-    folders = [str(mount.get("mountPath")) for mount in container.get("volumeMounts") or () if mount.get("name") not in transient]
+    folders = program.lasting_folders
     for engine, (words, data_folders) in _SERVERS.items():
         has_data_folder = any(folder.startswith(data_folders) for folder in folders)
         if (folders and re.match(words, name)) or (has_data_folder and re.search(words, name)):
@@ -213,7 +211,9 @@ def engine_of(container: Mapping[str, Any], pods: Mapping[str, Any]) -> str:
 
 def read_databases(app: App, workloads: Sequence[Workload]) -> tuple[Database, ...]:
     """The databases of an app, with the corrections of the plan."""
-    places = [(workload.name, str(container["name"])) for workload in workloads for container in workload.pods.get("containers") or ()]
+    places = []
+    for workload in workloads:
+        places += [(workload.name, program.name) for program in running_programs(workload.pods)]
     known = {name for workload, container in places for name in (workload, f"{workload}/{container}")}
     if unknown := sorted(app.databases.keys() - known):
         containers = ", ".join("/".join(place) for place in places)
@@ -222,10 +222,11 @@ def read_databases(app: App, workloads: Sequence[Workload]) -> tuple[Database, .
 
 
 def _databases(app: App, workload: Workload) -> Iterator[Database]:
-    containers = workload.pods.get("containers") or ()
+    """A sidecar among the init containers counts if the plan names it, as `migrate init` does. An earlier plan may have no folder for its dump."""
+    programs = [program for program in running_programs(workload.pods) if not program.is_init or f"{workload.name}/{program.name}" in app.databases]
     if workload.kind == POSTGRES_CLUSTER:
         return  # see `with_operators` in apps/workloads/members.py
-    guesses = {str(container["name"]): engine_of(container, workload.pods) for container in containers}
+    guesses = {program.name: engine_of(program) for program in programs}
     main = next((name for name, engine in guesses.items() if engine), next(iter(guesses), ""))
     for name, guess in guesses.items():
         stated = app.database(workload.name, name).engine

@@ -132,7 +132,7 @@ def _place_of(container: Container, path: str) -> str:
 def _database(context: Context, container: Container) -> Finding | None:
     """The data folder of a server in this container, if it ends with the Pod. Its files show it if the server does not say."""
     marks = sorted((file.path for file in container.files if basename(file.path) in _ENGINE_BY_FILE), key=len)
-    engine = _ENGINE_BY_FILE[basename(marks[0])] if marks else engine_of(container.spec, container.pod["spec"])
+    engine = _ENGINE_BY_FILE[basename(marks[0])] if marks else engine_of(container.program)
     if not engine or not container.has_answered:
         return None
     apps = [context.app] if context.app else [context.plan.apps[name] for name in apps_of_pod(context, container.side, container.pod)]

@@ -10,8 +10,10 @@ from importlib.resources import files
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.workloads.in_containers import exec_in
+from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context, is_node_ready
+from portkey_migrate.core.cluster.programs import Program, programs_of, running_programs
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.databases.servers import problem_in
@@ -42,7 +44,7 @@ def is_within(path: str, folder: str) -> bool:
 class Container:
     side: str
     pod: Mapping[str, Any]
-    spec: Mapping[str, Any]
+    program: Program
     files: list[File] = field(default_factory=list)
     unreadable: list[str] = field(default_factory=list)  # folders
     named_after_pod: list[str] = field(default_factory=list)  # folders in its claims, where the next Pod will not look
@@ -51,6 +53,7 @@ class Container:
     problem: str = ""  # why `files` is not complete
 
     def __post_init__(self) -> None:
+        self.spec = self.program.spec
         self.namespace: str = self.pod["metadata"]["namespace"]
         self.pod_name: str = self.pod["metadata"]["name"]
         self.workload = owner_of(self.pod)[1] or self.pod_name
@@ -76,9 +79,10 @@ class Container:
             path = path.rpartition("/")[0] or "/"
         return self.mounts[path]
 
-    def users_of(self, mount: Mount, key: str) -> list[Mapping[str, Any]]:
-        """Those of the Pod's `containers` or `initContainers` that mount an emptyDir."""
-        return [spec for spec in self.pod["spec"].get(key) or () if any(used["name"] == mount.volume for used in spec.get("volumeMounts") or ())]
+    def users_of(self, mount: Mount) -> list[Program]:
+        """The containers of the Pod that mount an emptyDir."""
+        programs = programs_of(self.pod["spec"])
+        return [program for program in programs if any(used["name"] == mount.volume for used in program.spec.get("volumeMounts") or ())]
 
     def is_from_start(self, file: File) -> bool:
         """Whether a file has not changed since the container became ready. Then the next start probably writes it again."""
@@ -117,7 +121,7 @@ class Container:
         mount = self.mount_of(file.path)
         if mount.kind != EMPTY_DIR:
             return bool(mount.kind) and file.written >= self.started - _REPORT_DELAY
-        runs = [run for spec in self.users_of(mount, "initContainers") if (run := _state(self.pod, spec).get("terminated"))]
+        runs = [run for user in self.users_of(mount) if user.is_init and (run := _state(self.pod, user.spec).get("terminated"))]
         if runs and file.written < _seconds(self.pod["metadata"]["creationTimestamp"]):  # unpacked or copied with its time
             return False
         # Not all that is older than their end: init containers run again when the node has restarted.
@@ -128,9 +132,8 @@ def containers_of(context: Context, side: str, pod: Mapping[str, Any]) -> Iterat
     """The containers of a Pod that can have files. One that cannot be asked has a `problem`."""
     if value_at(pod, "status.phase") != "Running" or "deletionTimestamp" in pod["metadata"] or owner_of(pod)[0] in ("Job", "CronJob"):
         return
-    sidecars = [spec for spec in pod["spec"].get("initContainers") or () if spec.get("restartPolicy") == "Always"]
-    for spec in (*(pod["spec"].get("containers") or ()), *sidecars):
-        container = Container(side, pod, spec)
+    for program in running_programs(pod["spec"], live_entries(context, side, pod["metadata"]["namespace"])):
+        container = Container(side, pod, program)
         if not container.started:
             container.problem = "it does not run"
         elif not any(node["metadata"]["name"] == pod["spec"]["nodeName"] and is_node_ready(node) for node in context.list(side, "Node")):

@@ -53,7 +53,7 @@ def judge(container: Container, file: File) -> Verdict:
 def _is_in_own_folder(container: Container, file: File) -> bool:
     """Whether a file is where its program keeps things in a home folder. n8n makes the key to its database there, at its first start."""
     found = _FOLDER_IN_A_HOME.match(file.path)
-    return found is not None and found[1].lower() in (container.workload, *re.split(r"[/:@]", container.spec["image"]))
+    return found is not None and found[1].lower() in (container.workload, *re.split(r"[/:@]", container.program.image))
 
 
 def is_scratch(folder: str, mount: Mount) -> bool:
@@ -72,7 +72,7 @@ def is_data_volume(mount: Mount) -> bool:
 
 
 def is_synced(container: Container, mount: Mount) -> bool:
-    return any(_SYNCS_FILES.search(spec["image"]) for key in ("containers", "initContainers") for spec in container.users_of(mount, key))
+    return any(_SYNCS_FILES.search(program.image) for program in container.users_of(mount))
 
 
 def data_folder(folder: str) -> str:

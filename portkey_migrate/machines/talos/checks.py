@@ -8,9 +8,11 @@ from typing import Any
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import addresses_of
+from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Ref, value_at
@@ -36,6 +38,7 @@ from portkey_migrate.machines.talos.discovery import (
 )
 from portkey_migrate.machines.talos.steps import pins_of
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.secret import is_masked
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import GUEST_AGENT, SCHEMATIC
@@ -450,7 +453,7 @@ def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:
 def _kube_vip(context: Context) -> Iterator[tuple[str, str]]:
     """The virtual address that kube-vip really announces on K3s, whatever the plan says."""
     for one in context.list("source", "DaemonSet"):
-        for container in value_at(one, "spec.template.spec.containers") or ():
-            if "kube-vip" in container.get("image", ""):
-                values = {variable["name"]: variable.get("value", "") for variable in container.get("env") or ()}
-                yield from ((values[name], "kube-vip") for name in _KUBE_VIP_ADDRESS if values.get(name))
+        entries = live_entries(context, "source", one["metadata"].get("namespace", ""))
+        for program in running_programs(value_at(one, "spec.template.spec") or {}, entries):
+            values = program.variables if "kube-vip" in program.image else {}
+            yield from ((values[name], "kube-vip") for name in _KUBE_VIP_ADDRESS if values.get(name) and not is_masked(values[name]))

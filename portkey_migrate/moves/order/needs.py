@@ -229,7 +229,7 @@ class Needs:
                 machines = _allowed(pod, self._talos_nodes.items())
                 if gets_disks := [{name} for old in with_disks if (name := old if self.plan.all_at_once else self.plan.node_names.get(old))]:
                     yield Pod(workload, requests, machines.intersection(*gets_disks))
-                elif app.usb or (app.while_stopped and has_portable_device(pod["spec"])):
+                elif app.usb or (app.while_stopped and has_portable_device(pod["spec"], self.assignment.index.entries(workload.namespace))):
                     # A person brings its device to a machine, which gets the labels with it, but not another name.
                     yield Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self._talos_nodes))
                 else:

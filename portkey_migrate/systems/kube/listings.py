@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
-from portkey_migrate.systems.kube.catalog import Kind
+from portkey_migrate.systems.kube.catalog import NOT_LISTED, Kind
+from portkey_migrate.systems.kube.mentions import MENTIONS, Mentions
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.reader import Reader
@@ -62,8 +63,22 @@ def list_everything(
     return listing
 
 
-def _pages(kube: Reader, kind: Kind, accept: str) -> Iterator[Manifest]:
-    query = {"limit": _PAGE_SIZE}
+def add_mentions(kube: Reader, listing: Listing) -> None:
+    """Gives the Secrets of a listing what their values mention. This is one more LIST, which leaves out the large Secrets of Helm."""
+    if not listing.objects.get("Secret") or not listing.objects.get("Service"):
+        return
+    mentions = Mentions(listing.objects)
+    secrets = _pages(kube, kube.catalog.remembered("Secret"), "application/json", NOT_LISTED["Secret"])
+    found = {_place(secret): {MENTIONS: mentioned} for secret in secrets if (mentioned := mentions.of(secret))}
+    listing.objects["Secret"] = [{**secret, **found.get(_place(secret), {})} for secret in listing.objects["Secret"]]
+
+
+def _place(manifest: Manifest) -> tuple[str, str]:
+    return manifest["metadata"]["namespace"], manifest["metadata"]["name"]
+
+
+def _pages(kube: Reader, kind: Kind, accept: str, fields: str = "") -> Iterator[Manifest]:
+    query = {"limit": _PAGE_SIZE, **({"fieldSelector": fields} if fields else {})}
     while True:
         reply = kube.get(kind.path(), f"all {kind.argument}", query, accept)
         if not reply.ok:
@@ -72,7 +87,7 @@ def _pages(kube: Reader, kind: Kind, accept: str) -> Iterator[Manifest]:
         yield from page.get("items") or []
         if not (more := value_at(page, "metadata.continue")):
             return
-        query = {"limit": _PAGE_SIZE, "continue": str(more)}
+        query = {**query, "continue": str(more)}
 
 
 def reduced(kind: Kind, item: Manifest) -> Manifest:

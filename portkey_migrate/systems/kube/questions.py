@@ -15,7 +15,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import kubectl_commands
 from portkey_migrate.systems.kube.catalog import Kind, silent_service, url
 from portkey_migrate.systems.kube.http_client import RequestFailed
-from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS, LEFT_OUT, METADATA, ONLY_METADATA, Manifest, list_everything, reduced
+from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS, LEFT_OUT, METADATA, ONLY_METADATA, Manifest, add_mentions, list_everything, reduced
 from portkey_migrate.systems.kube.reader import Reader
 
 #: A Pod that every Pod security level allows, so that only a fence can refuse it.
@@ -199,8 +199,10 @@ class KubeQuestions(Reader):
         return shell_line(self.context.kubectl)
 
     def all_objects(self) -> AllObjects:
-        """The objects of the whole cluster. Secrets have only their metadata."""
+        """The objects of the whole cluster. Secrets have only their metadata, and on K3s what their values mention."""
         listing = list_everything(self, without=LEFT_OUT, only_metadata=ONLY_METADATA, keep=reduced)
+        if self.side == "source":
+            add_mentions(self, listing)
         return {
             "kinds": {name: kind.namespaced for name, kind in listing.kinds.items()},
             "objects": [manifest for manifests in listing.objects.values() for manifest in manifests],

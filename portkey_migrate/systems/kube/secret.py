@@ -31,6 +31,11 @@ def masked(key: bytes, thing: Mapping[str, Any]) -> dict[str, Any]:
     return {**out, "metadata": meta, "data": {name: _mac(key, value) for name, value in (thing.get("data") or {}).items()}}
 
 
+def is_masked(text: str) -> bool:
+    """Whether a text has an HMAC in place of a value."""
+    return _PREFIX in text
+
+
 def filled(key: bytes, wanted: Mapping[str, Any], original: Mapping[str, Any] | None, copy_of: str) -> dict[str, Any]:
     """The data to send, with the original's values instead of the HMACs. Raises `SendRefused` if the original has changed since it was read."""
     values = (original or {}).get("data") or {}

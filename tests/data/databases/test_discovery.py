@@ -3,6 +3,7 @@
 import pytest
 
 from portkey_migrate.apps.workloads.members import Workload
+from portkey_migrate.core.cluster.programs import Program
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.plan import DatabaseSettings
@@ -31,7 +32,7 @@ def container(image, folder="/data", name="main", **fields):
     ],
 )
 def test_image_names_the_engine(image, engine):
-    assert engine_of(container(image), {}) == engine
+    assert engine_of(Program(container(image), {})) == engine
 
 
 @pytest.mark.parametrize(
@@ -46,7 +47,7 @@ def test_image_names_the_engine(image, engine):
     ],
 )
 def test_only_a_running_server_with_a_volume_is_a_database(found, pods, engine):
-    assert engine_of(found, pods) == engine
+    assert engine_of(Program(found, pods)) == engine
 
 
 def databases(stated):

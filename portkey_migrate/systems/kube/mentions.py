@@ -1,0 +1,76 @@
+"""Replaces each value of a Secret with what it mentions, so that rules can read Secrets like ConfigMaps while the values stay in this package.
+
+A mention is a name or an address that another object of the cluster shows anyway, or a kind of device. `postgres://shop:PASSWORD@db/shop` becomes
+`db.shop.svc` if that Service exists.
+"""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from ipaddress import IPv4Network
+from typing import Any
+
+from portkey_migrate.core.cluster.named_addresses import networks_in, services_in
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+
+Manifest = Mapping[str, Any]
+#: The field that a Secret has in place of `data` among all objects of K3s.
+MENTIONS = "mentions"
+
+_NAME = re.compile(r"(?<![\w.@-])[\w.-]+")
+_DEVICES = ("/dev/ttyUSB", "/dev/ttyACM", "/dev/serial", "/dev/bus/usb", "/dev/hidraw", "/dev/dvb", "/dev/video")
+#: Only under such a key is a single word a name. A user or a password can be `postgres` too.
+_KEY_OF_A_NAME = re.compile(r"(host|server|service|addr|address|endpoint|broker|job)[-_.]?(name)?$", re.IGNORECASE)
+_CLUSTER_NETWORKS = IPv4Network("10.0.0.0/8")
+_PODS_AND_SERVICES = 15  # the prefix of both networks of K3s together
+
+
+class Mentions:
+    """What the Secrets of a cluster can mention."""
+
+    def __init__(self, objects: Mapping[str, Sequence[Manifest]]) -> None:
+        """`objects`: of the cluster, by kind."""
+        services = objects.get("Service", ())
+        self._known = set(map(ObjectKey.of, (*services, *objects.get("Job", ()))))
+        self._cluster_ips = set(networks_in(str([value_at(service, "spec.clusterIP") for service in services])))
+        self._pod_networks = networks_in(str([value_at(node, "spec.podCIDR") for node in objects.get("Node", ())]))
+        self._hosts: set[str] = set()
+        for kind, routes in objects.items():
+            if kind == "Ingress" or "Route" in kind:
+                self._hosts.update(name for name in _NAME.findall(str([route.get("spec") for route in routes])) if "." in name)
+
+    def of(self, secret: Manifest) -> dict[str, str]:
+        """The keys of a Secret that mention something, each with its mentions as one text."""
+        found = {}
+        for key, stored in (secret.get("data") or {}).items():
+            try:
+                text = base64.b64decode(stored or "").decode().strip()
+            except ValueError:  # no text
+                continue
+            if re.fullmatch(r"[\w-]*", text) and not _KEY_OF_A_NAME.search(key):
+                continue
+            if mentioned := {*self._names(text, secret["metadata"]["namespace"]), *self._addresses(text)}:
+                found[key] = " ".join(sorted(mentioned))
+        return found
+
+    def _names(self, text: str, namespace: str) -> Iterator[str]:
+        yield from (f"{key.name}.{key.namespace}.svc" for key in services_in(text, namespace) if key in self._known)
+        yield from (device for device in _DEVICES if device in text)
+        for name in _NAME.findall(text):
+            if name in self._hosts:
+                yield name
+            elif ObjectKey("Job", namespace, name) in self._known:
+                yield f"job/{name}"
+
+    def _addresses(self, text: str) -> Iterator[str]:
+        """A list that goes beyond the networks of K3s may cover Talos too, which its mention would hide."""
+        named = networks_in(text)
+        yield from (str(network.network_address) for network in self._cluster_ips.intersection(named))
+        ranges = [network for network in named if network.num_addresses > 1 and network.overlaps(_CLUSTER_NETWORKS)]
+        for pods in self._pod_networks:
+            of_k3s = pods.supernet(new_prefix=min(pods.prefixlen, _PODS_AND_SERVICES))
+            if any(map(pods.overlaps, ranges)) and all(network.subnet_of(of_k3s) for network in ranges):
+                yield str(pods)

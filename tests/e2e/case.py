@@ -61,12 +61,17 @@ class Case(Operator):
         self.judge = Judge(addresses)
         self.judge.wait_for_requests()
 
-    def init(self, **settings_of_apps):
-        """Writes the plan with `migrate init`, shortens the soak, and confirms the two clusters. Each argument adds keys to the app of its name."""
+    def init(self, *, trials=False, **settings_of_apps):
+        """Writes the plan with `migrate init`, shortens the soak, and confirms the two clusters. Each argument adds keys to the app of its name.
+
+        `trials`: the plan keeps its trials. They take half a minute for each move, and would stop an app that is meant to fail in its downtime.
+        """
         self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
         apps = yaml.safe_load((self.folder / "phases" / "apps.yaml").read_text())["apps"]
         # The limit is high, so that a busy computer does not cause an automatic rollback.
         self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in apps}})
+        if not trials:
+            self.edit("apps.yaml", {"defaults": {"trial": "skip"}})
         settings = self.folder / "phases" / "migration.yaml"
         # The Pods of an operator that an earlier test has removed can still be ending.
         settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))

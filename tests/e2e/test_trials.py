@@ -1,6 +1,7 @@
-"""`migrate try app`, while users write on K3s."""
+"""Trials by `migrate try` and within a move, while users write on K3s."""
 
 import json
+import re
 import shlex
 import subprocess
 from http.server import BaseHTTPRequestHandler
@@ -135,11 +136,7 @@ def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, 
     with case.start("try app herald -y --events jsonl", stderr=subprocess.PIPE) as process:
         lines = [*process.stderr]
 
-    message = " ".join(" ".join(line for line in lines if not line.startswith("{")).split())
-    assert process.returncode == 3
-    assert "was inconclusive" in message
-    assert "192.168.1.1:8099" in message
-    assert "lacks Service notes/notes" in message
+    assert process.returncode == 0
     events = [json.loads(line) for line in lines if line.startswith("{")]
     for step in dict.fromkeys(event["name"] for event in events if event["event"] == "step"):
         case.kill_after("try app herald -y", step)
@@ -147,7 +144,7 @@ def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, 
         wait_for(f"the end of a trial that was killed after {step}", lambda: leftovers(case) == before)
     case.kill_after("try app herald -y", "trial-pod")
     case.kill_after("try app herald -y", "trial-pod")
-    assert "has no result" in case.migrate("status")
+    assert "has not come to its end" in case.migrate("status")
     case.migrate("advance app herald -y")
 
     assert "namespace/pm-try-herald" not in leftovers(case)
@@ -161,10 +158,89 @@ def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, 
 @pytest.mark.skipif(cilium.NETWORK != "kube-proxy", reason="Cilium enforces NetworkPolicies")
 def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case, outside_server):
     case.deploy("notes.yaml", "herald.yaml")
-    case.init()
-    case.migrate("advance app herald -y")
+    case.init(trials=True)
+    assert "migrate try" not in case.migrate("advance app herald -y")
 
     assert "does not enforce the NetworkPolicy" in case.migrate("try app herald -y", status=3)
 
-    assert outside_server == {"/herald"}
     assert "namespace/pm-try-herald" not in leftovers(case)
+    status = case.migrate("status app herald")
+    assert "could not run" in status
+    assert "does not enforce the NetworkPolicy" in status
+    assert "It was not tried: no program on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
+    assert case.served_by("http://herald.home.arpa/") == "cellar"
+    assert outside_server == {"/herald"}
+    assert case.faults() == []
+
+
+@with_policies
+def test_move_tries_an_app_that_calls_others_with_the_printed_roles_and_after_kills(case, outside_server):
+    case.deploy("notes.yaml", "herald.yaml")
+    case.init(trials=True)
+    case.use_printed_roles()
+    assert "migrate try app herald" in case.migrate("advance app herald -y")
+    assert "A failure stops the move" in case.migrate("advance app herald --dry-run")
+
+    for step in ("trial-pod", "judge-trial"):
+        case.kill_after("advance app herald -y", step)
+        assert "namespace/pm-try-herald" in leftovers(case)
+    assert case.downtimes() == []
+    trial = case.json("advance app herald -y")["trial"]
+
+    assert trial["result"] == "passed"
+    assert "It has tried to reach Service notes/notes, 192.168.1.1:8099" in trial["findings"][1]
+    assert case.served_by("http://herald.home.arpa/") == "cellar"
+    assert "namespace/pm-try-herald" not in leftovers(case)
+    assert outside_server == {"/herald"}
+    assert case.faults() == []
+
+
+@with_policies
+def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_prints(case):
+    script = "grep -qx notes /var/run/secrets/kubernetes.io/serviceaccount/namespace && exec /app/web.py"
+    deploy_changed(case, "notes.yaml", ("        env:", f"        command: [bash, -c, {json.dumps(script)}]\n        env:"))
+    case.start_users()
+    case.init(trials=True)
+
+    refusal = case.migrate("advance app notes --to protected -y", status=3)
+
+    assert case.downtimes() == []
+    file, number, setting = re.search(r"under `notes:` in (\S+):(\d+): (trial: \S+)", refusal).groups()
+    lines = (case.folder / file).read_text().splitlines(keepends=True)
+    lines.insert(int(number), f"    {setting}\n")
+    (case.folder / file).write_text("".join(lines))
+    assert "Its last trial failed, which the plan accepts" in case.migrate("advance app notes", answer=lambda _: "y")
+    assert case.served_by("http://notes.home.arpa/") == "cellar"
+    assert case.faults() == []
+
+
+@with_policies
+@pytest.mark.parametrize(
+    ("container", "sentence"),
+    [
+        ("command: [bash, -c, \"timeout 3 bash -c ': </dev/tcp/192.168.1.1/8099' && exec /app/web.py\"]", "Its last trial was inconclusive"),
+        ("securityContext: {seccompProfile: {type: Unconfined}}", "It was not tried:"),
+    ],
+    ids=["needs-a-server", "is-not-admitted"],
+)
+@pytest.mark.usefixtures("outside_server")
+def test_app_moves_if_its_trial_says_nothing_about_it(case, container, sentence):
+    privileged = ("metadata: {name: notes}", "metadata: {name: notes, labels: {pod-security.kubernetes.io/enforce: privileged}}")
+    deploy_changed(case, "notes.yaml", privileged, ("        env:", f"        {container}\n        env:"))
+    case.start_users()
+    case.init(trials=True)
+
+    assert sentence in case.migrate("advance app notes --to protected", answer=lambda _: "y")
+
+    assert case.served_by("http://notes.home.arpa/") == "cellar"
+    assert case.faults() == []
+
+
+@with_policies
+def test_pods_of_a_stateful_set_reach_each_other_by_their_full_names(case):
+    case.source.kubectl("apply", f"--filename={CASES / 'peers-by-full-name.yaml'}")
+    case.source.wait_for_workloads("ring")
+    case.init()
+    case.migrate("advance app ring -y")
+
+    assert "tried to reach" not in case.migrate("try app ring -y")

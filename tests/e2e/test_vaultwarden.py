@@ -6,7 +6,7 @@ import re
 import pytest
 
 from tests.e2e import programs
-from tests.e2e.site import volsync
+from tests.e2e.site import cilium, volsync
 from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.proxmox import TOKEN, Proxmox
 
@@ -59,7 +59,7 @@ def assert_report(case, state, side):
 def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
     case.deploy("vaultwarden.yaml")
     backups.wait_for_backup(BACKUP)
-    case.init()
+    case.init(trials=True)
 
     before = objects(case)
     assert case.blocking_checks("app vaultwarden") == ["vm-snapshot-exists"]
@@ -77,7 +77,8 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
     case.migrate("advance app vaultwarden -y")
     assert_report(case, "prepared", "source")
     backups_of_k3s = len(snapshots("vaultwarden"))
-    case.migrate("advance app vaultwarden -y")
+    trial = "was not tried" if cilium.NETWORK == "kube-proxy" else "passed, with a start in"
+    assert f"app/vaultwarden {trial}" in case.migrate("advance app vaultwarden -y")
     assert assert_report(case, "protected", "target")["downSeconds"] > 0
     assert (len(snapshots("vaultwarden")), len(snapshots("vaultwarden-talos"))) == (backups_of_k3s + 1, 1)
     assert case.target.get(BACKUP)["spec"]["trigger"] == {"schedule": "0 3 * * *"}

@@ -20,7 +20,7 @@ def trial(journal, begin):
 @pytest.mark.usefixtures("trial")
 def test_interrupted_trial_is_shown_with_its_app_and_not_as_a_move(state):
     snapshot = read.load(state)
-    assert snapshot.trials["app/a"][1:] == (None, True)
+    assert snapshot.trials["app/a"][1:3] == (None, True)
     assert snapshot.open == []
     assert TRIAL["subject"] not in [subject.id for subject in snapshot.subjects]
 

@@ -175,6 +175,7 @@ def apps(home: Home) -> str:
     lines += [
         "  outage: 5m # the longest downtime, with the time for a rollback",
         f"  soak: {SOAK / 3600:.0f}h",
+        *([] if home.all_at_once else ["  trial: run # starts each app on a copy of its data before its downtime"]),
         "",
         "apps:" if home.apps else "apps: {}",
     ]

@@ -125,7 +125,7 @@ def _note(item: PlanItem) -> str:
 # ---- the steps of one subject ----
 
 _SIGNS = {"+": "to add", "~": "to change", "-": "to remove", "?": "to check or confirm"}
-_WORDS = {"moves": "How", "back": "Rollback", "products": "Products"}
+_WORDS = {"moves": "How", "trial": "Trial", "back": "Rollback", "products": "Products"}
 _STEP_COLUMNS = (
     Column("#"),
     Column("TRANSITION"),

@@ -88,6 +88,7 @@ class App:
     databases: Mapping[str, DatabaseSettings] = field(default_factory=dict)  # by WORKLOAD or WORKLOAD/CONTAINER
     keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": each volume itself
     accept_lost_acls: bool = False
+    trial: str = "skip"  # run | accept-failure | skip
     stop: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # the kind of an operator → the fields with which its Pods end
     in_memory: Mapping[str, str] = field(default_factory=dict)  # a workload with Redis → whether its keys are `cache` or `data`
 

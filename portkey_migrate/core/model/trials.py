@@ -1,4 +1,4 @@
-"""What the journal has of `migrate try`: a task for each app, and the result of one of its steps."""
+"""What the journal has of trials: a task for each app, and the result of one of its steps."""
 
 from __future__ import annotations
 
@@ -6,12 +6,16 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import duration
 
 TRIAL = "trial"  # the method of the task
 TASK_PREFIX = "task/migrate-try-"
 JUDGING_STEP = "judge-trial"  # the values of its result are a `TrialResult`
 PASSED, FAILED, INCONCLUSIVE = "passed", "failed", "inconclusive"
+NOT_TRIED = "not-tried"  # in JSON, in place of an outcome
+RUN, ACCEPT_FAILURE, SKIP = "run", "accept-failure", "skip"  # the values of `trial` in a plan
+COPY_LIMIT = 5 * GIB  # a volume with more data starts empty
 
 
 def trial_task(app_id: str) -> str:
@@ -27,6 +31,10 @@ class TrialResult:
     outcome: str
     start_seconds: float | None  # until the app was ready and answered; None: it did not come so far
     findings: Sequence[str]  # sentences, without their full stops
+
+    @property
+    def sentences(self) -> list[str]:
+        return [f"{finding.rstrip('.')}." for finding in self.findings]
 
     @property
     def summary(self) -> str:

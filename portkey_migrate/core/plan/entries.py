@@ -347,11 +347,16 @@ class AtOnce(Entry):
     cutover: Annotated[int, Field(ge=1)] = 1
 
 
+Trial = Literal["run", "accept-failure", "skip"]
+_TRIAL = "`run`: the app is tried on Talos before its downtime, and a failure stops its move. `accept-failure`: it moves all the same."
+
+
 class Defaults(Entry):
     """Values for apps that do not set their own."""
 
     outage: Duration = 300.0
     soak: Duration = 172_800.0
+    trial: Trial = Field("skip", description=_TRIAL)
     at_once: AtOnce = AtOnce()
 
 
@@ -445,6 +450,7 @@ class AppEntry(Entry):
     )
     outage: Duration | None = Field(None, description="Limit for the downtime. A move that would pass it is rolled back early enough.")
     soak: Duration | None = None
+    trial: Trial | None = Field(None, description=_TRIAL)
     http: Paths = Field(
         "/",
         description="Path that shows whether the app works. It has to answer on Talos as it does on K3s. For several hosts: a path for the first "

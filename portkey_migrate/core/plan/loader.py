@@ -228,6 +228,7 @@ class _Loader:
             members=members,
             outage=strategy.outage if strategy else defaults.outage if entry.outage is None else entry.outage,
             soak=defaults.soak if entry.soak is None else entry.soak,
+            trial=entry.trial or defaults.trial,
             http=entry.http,
             window=strategy.window if strategy else entry.window,
             tell="Not available until everything runs again." if strategy else entry.tell or "",

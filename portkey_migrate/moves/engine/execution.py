@@ -26,6 +26,7 @@ from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.engine.run import Hooks, Run, StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
+from portkey_migrate.moves.engine.trial_statements import for_the_question
 from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.rollback import runbook, undos
 from portkey_migrate.moves.rollback.rows import is_switchover, rollback_rows
@@ -75,11 +76,8 @@ class MoveHooks(Hooks):
         results = [row.result for row in journal.rows(self.transition.id)]
         question = fill_in(text, journal.transitions(self.subject.id), self.method, results, self.subjects.plan.connection_wait)
         facts, asking = parts_of_question(question)
-        return " ".join([facts, *self._statements_of_checks(), *self._result_of_trial()]) + asking
-
-    def _result_of_trial(self) -> list[str]:
-        trial = self.subjects.journal.latest_trials().get(self.subject.id) if self.subject.serves != "target" else None
-        return [f"Its last trial {trial.result.summary}."] if trial is not None and trial.result is not None else []
+        of_trial = for_the_question(self.subjects, self.subject) if self.transition.direction == "forward" else []
+        return " ".join([facts, *self._statements_of_checks(), *of_trial]) + asking
 
     def _statements_of_checks(self) -> list[str]:
         """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""

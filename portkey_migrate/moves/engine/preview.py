@@ -12,6 +12,7 @@ from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.engine.trial_statements import for_the_preview
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
 
 
@@ -81,6 +82,8 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
                 lines.append(Line(n, state, item.check, "?", "", "checked at this point of the move", "", down))
     outage = entry.outage if method.outage_states else 0.0
     words = dict(method.words)
+    if trial := for_the_preview(subjects, subject):
+        words["trial"] = trial
     if context.inventory is not None:
         words["products"] = products(context.inventory.platforms)
     return PlanView(id_, method.name, subject.state, tuple(lines), outage, subjects.plan.hash, words, tuple(items), tuple(problems))

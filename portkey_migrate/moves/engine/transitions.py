@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Literal, NoReturn
 
 from portkey_migrate.core.cluster.context import Context
@@ -33,16 +34,20 @@ from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.engine import failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
+from portkey_migrate.moves.engine.planned_trial import try_before_downtime
 from portkey_migrate.moves.engine.questions import rollback_keeps
 from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
 from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.engine.trial_run import TrialRun
+from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
+from portkey_migrate.moves.triggers.trial import AdvanceAfterTrial
 from portkey_migrate.moves.triggers.without_steps import Resolve
 
 #: `--to` waits for a soak that ends within these seconds, and is refused before a longer one.
@@ -111,14 +116,17 @@ class Transitions:
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
         self.execution.refuse_while_others_unfinished(subject, goal)
         self.remove_trial(id_)
-        self._report_failed_trial(subject)
+        is_tried = app_to_try(self.subjects, subject) is not None
+        if not is_tried:
+            self._report_failed_trial(subject)
         while subject.state != goal:
             clock = self.subjects.ports.clock
             if subject.soak_until is not None and 0 < (left := (subject.soak_until - clock.now()).total_seconds()) <= _AWAITED_SOAK:
                 clock.sleep(left + 0.01)
             self._forward(subject, life.next(subject.state), goal)
             subject = self.subjects.find(id_)
-        return self._at_gate(subject)
+        trial = self.subjects.journal.latest_trials().get(id_) if is_tried else None
+        return replace(self._at_gate(subject), details={"trial": trial.document()} if trial is not None else {})
 
     def _report_changed_method(self, subject: Subject) -> None:
         """A method that was changed in the plan takes effect when the subject is back at its first state. Until then the operator is told."""
@@ -285,6 +293,9 @@ class Transitions:
             raise Usage(f"{subject.id} is {subject.state}, and no state follows", hint="migrate status")
         life = self.subjects.lifecycle(subject)
         advance = Advance(life, subject, to_state, self.execution, self.fail, goal)
+        if subject.state == life.prepared and (app := app_to_try(self.subjects, subject)) and not why_never_tried(self.subjects, subject):
+            run = TrialRun(self.execution, subject.id, self.remove_trial, is_requested=False)
+            advance = AdvanceAfterTrial(life, subject, to_state, self.execution, self.fail, goal, partial(try_before_downtime, run, app))
         if (refusal := advance.try_to_fire()) is None:
             return
         if not isinstance(refusal, Blocked) or life.rests(subject.state) or self.subjects.needs_operator_after_failure(subject):

@@ -22,6 +22,7 @@ from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import Entry, Node, Ref
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.model.trials import SKIP
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data import writers
@@ -107,7 +108,21 @@ def optional_permissions(context: Context) -> list[Permission]:
     roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
     refused = "Talos refuses the copy of a role or binding that grants more than this role has"
     grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
-    return [*events, *logs, drivers, *operated, *of_helm, *grants, *((*FOR_REFRESH, *FOR_TRIAL) if inventory_of(context).strategy == ROLLING else ())]
+    return [
+        *events,
+        *logs,
+        drivers,
+        *operated,
+        *of_helm,
+        *grants,
+        *((*FOR_REFRESH, *_for_trial(context)) if inventory_of(context).strategy == ROLLING else ()),
+    ]
+
+
+def _for_trial(context: Context) -> list[Permission]:
+    """The printed roles have these if the plan asks for a trial. An app moves without them, untried."""
+    is_planned = context.app is not None and context.app.trial != SKIP
+    return [permission._replace(without_it="") for permission in FOR_TRIAL] if is_planned else FOR_TRIAL
 
 
 def uses_rbd(context: Context) -> bool:

@@ -1,5 +1,5 @@
-"""`migrate try app NAME`: a prepared app starts on Talos, on a copy of its data and cut off, while K3s serves its users.
+"""A trial: a prepared app starts on Talos, on a copy of its data and cut off, while K3s serves its users.
 
 `draft.py` reads what the trial consists of, with `pods.py`, `volumes.py` and `isolation.py`. `recipe.py` puts the `steps.py` in order, and
-`verdict.py` judges what `probe.py` has seen from inside.
+`verdict.py` judges what `probe.py` has seen from inside, with the names from `calls.py`. `moves/engine/trial_run.py` runs it.
 """

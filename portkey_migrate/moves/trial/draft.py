@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
@@ -63,6 +63,13 @@ class Draft:
 
 def read_draft(context: Context, namespace: str, limit: int) -> Draft:
     """`context`: of the app. Raises `Blocked` if it cannot be tried."""
+    outline = read_outline(context, namespace, limit)
+    needs = dict.fromkeys([*_needs(context, outline.pods, outline.services), *outline.needs])
+    return replace(outline, places=dict(_places(context, outline.services, namespace)), needs=tuple(needs))
+
+
+def read_outline(context: Context, namespace: str, limit: int) -> Draft:
+    """The part of a draft that shows whether the app can be tried. It does not ask the app, and does not look for those whom it calls."""
     inventory, originals = inventory_of(context), [*_pods(context)]
     if not originals:
         raise Blocked("it has no Deployment, StatefulSet or DaemonSet that runs, and a trial starts neither CronJobs nor operators")
@@ -85,8 +92,8 @@ def read_draft(context: Context, namespace: str, limit: int) -> Draft:
             if claim
         ],
         limit,
-        dict(_places(context, services, namespace)),
-        tuple(dict.fromkeys([*_needs(context, pods, services), *(f"the token {key.name}" for key, is_token in settings.items() if is_token)])),
+        {},
+        tuple(f"the token {key.name}" for key, is_token in settings.items() if is_token),
         tuple(f"Claim {volume.label} was empty, because {obstacle}" for volume, obstacle in obstacles.items() if obstacle),
         _patience(context),
         lacks_mounts=any(pod.lacks for pod in pods) or any(settings.values()),

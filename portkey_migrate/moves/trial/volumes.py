@@ -101,11 +101,11 @@ class CopyForTrial(CopyVolume):
         size = status["line"]["bytes"]
         if size <= self.limit:
             return ok(mebibytes(size))
-        text = f"Claim {self.label} was empty, because it holds {mebibytes(size)}, which is more than `--copy-up-to`"
+        text = f"Claim {self.label} was empty, because it holds {mebibytes(size)}, which is more than `--copy-up-to` of `migrate try`"
         return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
-        return ". With a smaller `--copy-up-to`, the volume starts empty" if reason == "no-room" else ""
+        return ". With a smaller `--copy-up-to`, `migrate try` leaves the volume empty" if reason == "no-room" else ""
 
 
 class EndTrialCopy(EndCopy):

@@ -1,7 +1,8 @@
-"""The trigger of `migrate try`."""
+"""The triggers of a trial, and that of a move which begins with one."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from portkey_migrate.core.hints import arguments
@@ -13,18 +14,23 @@ from portkey_migrate.moves.triggers.forward import Advance
 from portkey_migrate.moves.triggers.rule import rule_of
 
 
+class _OfTrial(Advance):
+    @rule_of(Advance.is_in_the_plan)
+    def is_in_the_plan(self) -> None:
+        """No plan names the task of a trial."""
+
+
 @dataclass
-class StartTrial(Advance):
+class StartTrial(_OfTrial):
     """Advances the task of a trial, which then runs and has its verdict."""
 
     draft: Draft
-
-    @rule_of(Advance.is_in_the_plan)
-    def is_in_the_plan(self) -> None:
-        """The command stands for the plan."""
+    asks: bool  # False: the plan has asked for the trial
 
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
+        if not self.asks:
+            return
         app = tried_app(self.subject.id)
         question = (
             f"{app} starts on Talos in the namespace {self.draft.namespace}, with copies of its Secrets and its data. "
@@ -35,3 +41,32 @@ class StartTrial(Advance):
     def record(self) -> None:
         self._recipe, self.context.copies = {self.dest: recipe.forward(self.draft)}, recipe.inventory_for_removal(self.draft)
         super().record()
+
+
+@dataclass
+class RefuseTrial(_OfTrial):
+    """Records why a trial cannot run, as a blocked transition without rows."""
+
+    reason: str
+
+    def record(self) -> None:
+        self.transition = self.execution.begin(self.subject, self.method, None, reaches=self.dest, direction="forward", rows=[])
+
+    def act(self) -> None:
+        """A refusal has no steps."""
+
+    def commit(self) -> None:
+        self.subjects.journal.end_transition(self.transition.id, state=self.subject.state, outcome="blocked", why=self.reason)
+
+
+@dataclass
+class AdvanceAfterTrial(Advance):
+    """Leaves `prepared`. The trial is the last guard, because it takes the longest, and a check names a known obstacle better."""
+
+    try_app: Callable[[], None]  # raises an error to refuse
+
+    def no_guard_blocks(self) -> bool:
+        if super().no_guard_blocks():
+            self.keep_refusal(self.try_app)
+            self.context.refresh()
+        return not self.refusals

@@ -20,7 +20,7 @@ from portkey_migrate.commands.report.progress.progress import FIRST_WAIT, Progre
 from portkey_migrate.core import events
 from portkey_migrate.core.events import Event
 from portkey_migrate.core.items import Check, Confirm, Question
-from portkey_migrate.core.model.trials import TASK_PREFIX
+from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration, listed
 
 _TITLE, _BAR, _QUOTED = 28, 20, 40  # columns
@@ -67,7 +67,8 @@ class ShortProgress:
         if say is None or event["event"] == "note" or event["event"] == "commands" or event["event"] == "upgraded":
             return self._notes.lines(cast("Event", {**event, "subject": ""}))
         event = escaped(event)
-        subject = self._subjects.setdefault(event["subject"], _Subject(event["subject"].removeprefix(TASK_PREFIX).rpartition("/")[2]))
+        id_ = tried_app(event["subject"]) if event["subject"].startswith(TASK_PREFIX) else event["subject"]
+        subject = self._subjects.setdefault(id_, _Subject(id_.rpartition("/")[2]))
         if "since" in event:
             subject.limit = float(event.get("budget") or 0.0)
             subject.down = float(event.get("down") or 0.0)

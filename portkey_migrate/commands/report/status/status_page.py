@@ -95,9 +95,10 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
 def _with_trial(status: SubjectStatus, trial: RecordedTrial | None, now: datetime, tz: tzinfo | None) -> SubjectStatus:
     if trial is None or not status.prepared:
         return status
-    summary = f"its trial of {words.clock(trial.at, now, tz)} {trial.result.summary if trial.result is not None else 'has no result'}"
+    summary = f"its trial of {words.clock(trial.at, now, tz)} {trial.summary}"
     left = f"`migrate rollback {arguments(status.subject)}` removes it from Talos" if trial.is_left else ""
-    facts = [("trial", ". ".join(trial.result.findings))] if trial.result is not None else []
+    findings = ". ".join(trial.result.findings) if trial.result is not None else trial.obstacle
+    facts = [("trial", findings)] if findings else []
     return status._replace(note="; ".join(filter(None, (status.note, summary, left))), facts=(*status.facts, *facts), trial=trial.result)
 
 

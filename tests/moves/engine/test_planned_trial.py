@@ -1,0 +1,143 @@
+"""When a move runs a trial, and what follows from it. The engine and its journal are real; one toy step stands for the whole trial."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.core.errors import Blocked, Usage
+from portkey_migrate.core.model.results import block, ok
+from portkey_migrate.core.model.tasks import CopiedObjects
+from portkey_migrate.core.model.trials import JUDGING_STEP
+from portkey_migrate.core.steps import OnRollback
+from portkey_migrate.moves import methods, registry
+from portkey_migrate.moves.engine import transitions, trial_run
+from portkey_migrate.moves.engine.preview import preview
+from portkey_migrate.moves.trial import recipe
+from tests.support import toy_system
+from tests.support.toy_moves import APP, ConfirmingOperator, advance, rollback
+
+MOVE = advance("protected")
+FINDING = "Pod x is not ready"
+
+
+def set_key(harness, trial):
+    harness.plan = replace(harness.plan, apps={"x": replace(APP, trial=trial)})
+
+
+@pytest.fixture
+def questions(harness, monkeypatch):
+    """What the operator is asked about a prepared app that has a downtime and `trial: run`."""
+    asked = []
+    monkeypatch.setattr(ConfirmingOperator, "confirm", lambda _, question: asked.append(question) or True)
+    monkeypatch.setitem(methods.METHODS, "toy", replace(toy_system.TOY, outage_states=("started", "routed")))
+    set_key(harness, "run")
+    harness.run(advance("prepared"))
+    return asked
+
+
+@pytest.fixture
+def ends(questions, monkeypatch):
+    """How the next trials end. Each one takes the first item, and fails the test if there is none."""
+    coming = []
+
+    class Judge(toy_system.Put):
+        kind = "toy-judge"
+        name = JUDGING_STEP
+        on_rollback = OnRollback.NOTHING
+
+        def verify(self, change, context):
+            end = coming.pop(0)
+            if end == "killed":
+                raise toy_system.Killed
+            return block("Talos has no room") if end == "no-room" else ok(end, outcome=end, start_seconds=None, findings=[FINDING])
+
+    monkeypatch.setitem(registry.STEPS, Judge.kind, Judge)
+    monkeypatch.setattr(recipe, "forward", lambda _: [Judge("old", 1)])
+    monkeypatch.setattr(recipe, "inventory_for_removal", lambda _: CopiedObjects(()))
+    monkeypatch.setattr(transitions, "why_never_tried", lambda *_: "")
+    for name, value in {"policy_enforcer": "cilium", "not_granted": (), "read_draft": SimpleNamespace(), "_logs": ()}.items():
+        monkeypatch.setattr(trial_run, name, lambda *_, value=value: value)
+    yield coming
+    assert coming == []
+
+
+def decline_the_move(harness):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ConfirmingOperator, "confirm", lambda *_: False)
+        harness.run(MOVE)
+    assert harness.state() == "prepared"
+
+
+@pytest.mark.parametrize(
+    ("end", "result", "sentence"),
+    [
+        ("passed", "passed", "Its last trial passed."),
+        ("inconclusive", "inconclusive", f"Its last trial was inconclusive. {FINDING}."),
+        ("no-room", "not-tried", "It was not tried: Talos has no room."),
+    ],
+)
+def test_app_moves_with_one_question_that_has_the_result(harness, questions, ends, end, result, sentence):
+    ends.append(end)
+    outcome = harness.run(MOVE)
+    assert (outcome.state, outcome.details["trial"]["result"]) == ("protected", result)
+    assert questions == [f"Go? {sentence}"]
+
+
+def test_failed_trial_stops_each_move_until_the_plan_accepts_it(harness, questions, ends):
+    before = harness.values()
+    for end in ("failed", "no-room", "failed"):
+        ends.append(end)
+        refusal = harness.run(MOVE)
+        assert isinstance(refusal, Blocked)
+        assert FINDING in refusal.why
+        assert (harness.state(), harness.values(), questions) == ("prepared", before, [])
+
+    set_key(harness, refusal.result.fixes[0].to_copy.removeprefix("trial: "))
+
+    assert harness.run(MOVE).state == "protected"
+    assert questions == ["Go? Its last trial failed, which the plan accepts."]
+
+
+@pytest.mark.parametrize("first", ["failed", "killed"])
+def test_same_command_tries_again(harness, ends, first):
+    ends += [first, "passed"]
+    harness.run(MOVE)
+    assert harness.state() == "prepared"
+    assert harness.run(MOVE).state == "protected"
+
+
+def test_result_counts_for_an_hour(harness, ends):
+    ends.append("passed")
+    decline_the_move(harness)
+    harness.clock.sleep(3000)
+    decline_the_move(harness)
+    harness.clock.sleep(1000)
+    ends.append("failed")
+    assert isinstance(harness.run(MOVE), Blocked)
+
+
+def test_app_is_tried_again_after_a_downtime(harness, ends):
+    ends += ["passed", "failed"]
+    harness.run(MOVE)
+    harness.run(rollback())
+    assert isinstance(harness.run(MOVE), Blocked)
+
+
+@pytest.mark.usefixtures("ends")
+def test_no_trial_runs_for_a_move_that_another_guard_refuses(harness, monkeypatch):
+    monkeypatch.setattr(ConfirmingOperator, "can_answer", lambda *_, **__: False)
+    assert isinstance(harness.run(MOVE), Usage)
+
+
+@pytest.mark.usefixtures("ends")
+def test_plan_without_the_key_has_no_trial(harness, questions):
+    set_key(harness, APP.trial)
+    assert harness.run(MOVE).details == {}
+    assert questions == ["Go?"]
+
+
+def test_question_and_dry_run_say_that_the_lab_has_no_trial(harness, questions):
+    assert harness.run(lambda engine: preview(engine.subjects, "app/x")).words["trial"] == "none, because the lab runs no code of an app"
+    assert harness.run(MOVE).state == "protected"
+    assert questions == ["Go? It was not tried: the lab runs no code of an app."]

@@ -108,7 +108,7 @@ def fill_in(question: str, transitions: Sequence[Transition], method: Method, re
 
 def waiting(downtime: float, wait: float) -> str:
     """The end of a sentence about an expected downtime; "" if no connection waits."""
-    may_fail = ", so some users may see errors" if downtime >= wait else ""
+    may_fail = " (connection-wait), so some users may see errors" if downtime >= wait else ""
     return f"; new connections wait for up to {duration(wait)}{may_fail}" if wait else ""
 
 

@@ -202,7 +202,11 @@ def _places(context: Context, services: Mapping[ObjectKey, Fields], namespace: s
             continue
         service = served.service_ref("source")
         if (key := ObjectKey(service.kind, service.namespace, service.name)) in services:
-            request = {"address": f"{with_address(key, services)}.{namespace}.svc:{served.port}", "path": place.path, "headers": _headers(place)}
+            request = {
+                "address": f"{with_address(key, services)}.{namespace}.svc:{served.port}",
+                "path": place.path,
+                "headers": _headers(place) | answer.request_headers,
+            }
             yield place.label, Expected(request, answer.status if place.path else int(HTTPStatus.OK), answer.service_status)
 
 

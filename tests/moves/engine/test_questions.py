@@ -101,7 +101,11 @@ def test_question_promises_only_what_the_method_guarantees(method: Method, text:
 
 @pytest.mark.parametrize(
     ("wait", "text"),
-    [(0, ""), (30, "; new connections wait for up to 30s, so some users may see errors"), (120, "; new connections wait for up to 2m")],
+    [
+        (0, ""),
+        (30, "; new connections wait for up to 30s (connection-wait), so some users may see errors"),
+        (120, "; new connections wait for up to 2m"),
+    ],
 )
 def test_question_warns_if_the_downtime_outlasts_the_wait(wait, text):
     assert fill_in("{waiting}", [], METHODS["handover"], wait=wait) == text
@@ -170,7 +174,8 @@ def test_rollback_question_shows_writes_since_the_switchover() -> None:
     question = rollback_question(subject, written, [], _steps_since_the_snapshot(), METHODS["handover"], "2 nodes take Pods, 6 objects stand")
     assert question == (
         "vaultwarden stops on Talos and starts on K3s. Expected downtime: about 1m (estimate). "
-        "Written since the switchover (Tue 2026-11-24 14:06 UTC): at most about 812 KiB. The rollback keeps these writes (same volume). "
+        "Written since the switchover (Tue 2026-11-24 14:06 UTC): at most about 812 KiB. The rollback keeps the writes to its volumes "
+        "(same volume). "
         "K3s can take it back: 2 nodes take Pods, 6 objects stand. No other app goes back with it. Roll back to K3s?"
     )
 
@@ -181,7 +186,7 @@ def test_first_rollback_is_expected_to_take_as_long_as_the_move() -> None:
     assert "Expected downtime: about 10s, as in its move." in question
 
 
-@pytest.mark.parametrize(("seconds", "warning"), [(8, ""), (33, ", so some users may see errors")])
+@pytest.mark.parametrize(("seconds", "warning"), [(8, ""), (33, " (connection-wait), so some users may see errors")])
 def test_rollback_question_names_the_wait_and_warns_if_the_downtime_reaches_it(seconds, warning):
     move = replace(_move(1, "forward", 0), down_from=NOW, down_to=NOW + timedelta(seconds=seconds))
     question = rollback_question(Subject("app", "notes", "protected", 7, "copy"), "", [move], [], METHODS["copy"], "", 30.0)
@@ -191,7 +196,8 @@ def test_rollback_question_names_the_wait_and_warns_if_the_downtime_reaches_it(s
 def test_rollback_question_of_an_app_without_data_names_no_writes() -> None:
     question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), METHODS["singleton"], "")
     assert question == (
-        "usb stops on Talos and starts on K3s. Expected downtime: about 30s (estimate). It has no data to keep. No other app goes back with it. "
+        "usb stops on Talos and starts on K3s. Expected downtime: about 30s (estimate). It has no volume to take back. "
+        "No other app goes back with it. "
         "Roll back to K3s?"
     )
 

@@ -15,7 +15,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.plan import PlatformNames
-from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
+from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT, LONGEST_WAIT
 from portkey_migrate.core.plan import times
 from portkey_migrate.core.plan.document import Undecided
 from portkey_migrate.core.plan.faults import did_you_mean
@@ -297,7 +297,7 @@ class HelperImagesEntry(Entry):
 
 
 def _connection_wait(seconds: float) -> float:
-    if not 1 <= seconds <= times.seconds("10m"):
+    if not 1 <= seconds <= LONGEST_WAIT:
         raise ValueError("should be between 1s and 10m")
     return seconds
 

@@ -25,7 +25,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.pools import ipv4_network
-from portkey_migrate.traffic.answers.trusted_proxies import networks_of_nodes
+from portkey_migrate.traffic.answers.trusted_proxies import networks_of_nodes, pod_network
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
@@ -171,7 +171,7 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     of_target = networks_of_nodes(context, "target") if inventory.network_needs.pod_networks and context.has_target else []
     named = [network for text in inventory.network_needs.pod_networks if (network := ipv4_network(text))]
     if named and not (of_target and all(any(map(network.subnet_of, named)) for network in of_target)):
-        new = f"Pods of Talos are in {listed([str(network) for network in of_target])}" if of_target else "Pods of Talos may be in another one"
+        new = f"Pods of Talos are in {pod_network(of_target)}" if of_target else "Pods of Talos may be in another one"
         sentences.append(f"the settings of the app name {listed(inventory.network_needs.pod_networks)}, which includes Pods of K3s. {new}")
         fixes.append("if that is a list of trusted proxies or clients, add the Pod network of Talos before the move")
     values = {"value": len(sentences), "threshold": 0, "cluster": "both"}

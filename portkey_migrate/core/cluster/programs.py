@@ -61,9 +61,14 @@ class Program:
         return not self.is_init or self.spec.get("restartPolicy") == "Always"
 
     @property
+    def written_words(self) -> list[str]:
+        """Its command and arguments as the spec has them."""
+        return [str(word) for word in (*(self.spec.get("command") or ()), *(self.spec.get("args") or ()))]
+
+    @property
     def words(self) -> list[str]:
         """Its command and arguments, with each `$(VARIABLE)` replaced that is known."""
-        words = [str(word) for word in (*(self.spec.get("command") or ()), *(self.spec.get("args") or ()))]
+        words = self.written_words
         variables = self.variables if any("$(" in word for word in words) else {}
         return [_expanded(word, variables) for word in words]
 

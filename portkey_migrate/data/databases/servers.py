@@ -197,7 +197,7 @@ _SERVER_COMMAND = re.compile(r"entrypoint|run\.sh|\b(mysqld|mariadbd|pg_ctl)\b|(
 def engine_of(program: Program) -> str:
     """The engine that runs in a container; "" if it is no database, or keeps no data."""
     name = program.short_image
-    command = " ".join(program.words)
+    command = " ".join(program.written_words)
     is_client = _CLIENT_COMMAND.search(command) and not _SERVER_COMMAND.search(command)
     if _TOOLS.search(name) or is_client or not program.keeps_running or program.pods.get("restartPolicy", "Always") != "Always":
         return ""

@@ -23,6 +23,9 @@ from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.data.databases import database_scripts
 from portkey_migrate.data.databases.servers import databases_of, engine_of
+from portkey_migrate.data.memory import decision
+from portkey_migrate.data.memory.recognition import CACHE, DATA, is_server
+from portkey_migrate.data.memory.servers import Server, ask_server
 from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, containers_of, is_within
 
@@ -56,7 +59,7 @@ class Finding(NamedTuple):
     sources="facts/kubernetes#files-that-end-with-a-pod",
 )
 def no_data_ends_with_a_pod(context: Context) -> CheckResult:
-    """No Pod that has to end has data in an emptyDir, a volume of its image or its container, except what the plan leaves behind."""
+    """No Pod that ends has data in an emptyDir, a volume of its image, its container or the memory of Redis, except what the plan leaves behind."""
     return look_into_pods(context, "source")
 
 
@@ -64,7 +67,13 @@ def look_into_pods(context: Context, side: str) -> CheckResult:
     """The result of that check on one cluster. A rollback ends the Pods of the target."""
     containers = [container for pod in _ending_pods(context, side) for container in containers_of(context, side, pod)]
     context.in_parallel([partial(container.read, context, rules.SKIPPED) for container in containers if not container.problem])
-    findings = [finding for container in containers for finding in _findings(context, container)]
+    servers = []
+    findings: list[Finding] = []
+    for container in containers:
+        server = ask_server(context, container) if is_server(container.program) else None
+        servers += [server] if server else []
+        findings += _findings(context, container, server)
+    ending = grouped((decision.decision_about(context, server), server) for server in servers if server.loss)
     left = [finding for finding in findings if _is_left_behind(context, finding)]
     # Two containers of a Pod can mount one volume. Each replica has its own files.
     data = {(finding.container.pod_name, finding.entry): finding for finding in findings if finding.is_data and finding not in left}
@@ -73,16 +82,24 @@ def look_into_pods(context: Context, side: str) -> CheckResult:
         return block(what, _fix(context, [*data.values()]), value=len(data), threshold=0, cluster=side)
     if refusals := [refusal for container in containers for refusal in _folders_named_after_pod(context, container)]:
         return refusals[0]
+    if (misnamed := decision.misnamed(context, containers, servers)) is not None:
+        return misnamed
+    if DATA in ending:
+        return decision.refusal(context, ending[DATA][0])
     notes = {
+        "only in memory, and lost when the Pod ends": _named(ending.get("", ())),
+        "only its settings show that a claim gets": _named(server for server in servers if decision.is_doubted(context, server)),
         "these files end with their Pod": _named(finding for finding in findings if finding not in left),
         "not measured, and lost if outside of persistent volumes": _named(_unmeasured(context, containers)),
     }
     has_doubts = any(notes.values())
-    sentences = [f"{title}: {names}" for title, names in {**notes, "the plan leaves behind": _named(left)}.items() if names]
+    accepted = {"the plan leaves behind": _named(left), "lost as a cache, by the plan": _named(ending.get(CACHE, ()))}
+    sentences = [f"{title}: {names}" for title, names in (notes | accepted).items() if names]
     if not sentences:
         return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)
     values: dict[str, Any] = {FOR_THE_QUESTION: " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
-    return warn("; ".join(sentences), **values) if has_doubts else ok(sentences[0], **values)
+    message = "; ".join(sentences)
+    return warn(message, decision.how_to_decide(ending.get("", ())), **values) if has_doubts else ok(message, **values)
 
 
 def _folders_named_after_pod(context: Context, container: Container) -> Iterator[CheckResult]:
@@ -105,8 +122,9 @@ def _ending_pods(context: Context, side: str) -> list[Mapping[str, Any]]:
     return [pod for pod in pods if apps_of_pod(context, side, pod) or (side == "source" and is_unassigned(context, pod))]
 
 
-def _findings(context: Context, container: Container) -> Iterator[Finding]:
-    files = container.files
+def _findings(context: Context, container: Container, server: Server | None) -> Iterator[Finding]:
+    """The files of Redis are left out, because the decision about its keys covers them."""
+    files = [file for file in container.files if not (server and server.has_written(file))]
     if database := _database(context, container):
         files = [file for file in files if not is_within(file.path, database.path)]
         yield database
@@ -114,10 +132,8 @@ def _findings(context: Context, container: Container) -> Iterator[Finding]:
     for path, within in grouped((_place_of(container, file.path), (file.size, verdict)) for file, verdict in judged).items():
         yield Finding(container, path, sum(size for size, _ in within), any(verdict == "data" for _, verdict in within))
     for mount in container.empty_dirs if container.problem and not container.files else ():
-        if not (rules.is_scratch(mount.folder, mount) or rules.is_synced(container, mount)):
-            # A volume for settings is usually filled at each start.
-            is_store = rules.is_data_volume(mount) and "config" not in f"{mount.volume} {basename(mount.folder)}"
-            yield Finding(container, mount.folder, 0, is_store and container.has_access)
+        if not (rules.is_scratch(mount.folder, mount) or rules.is_synced(container, mount) or (server and mount.folder in server.folders)):
+            yield Finding(container, mount.folder, 0, rules.may_be_a_store(container, mount))
     for folder in container.unreadable:
         if (mount := container.mount_of(folder)).kind not in ("", OWN_FILES) and not rules.is_scratch(folder, mount):
             yield Finding(container, folder, 0, is_data=False)

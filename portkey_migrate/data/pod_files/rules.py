@@ -71,6 +71,11 @@ def is_data_volume(mount: Mount) -> bool:
     return basename(mount.folder) != "etc" and bool(words & {_last_word(mount.volume), _last_word(basename(mount.folder))})
 
 
+def may_be_a_store(container: Container, mount: Mount) -> bool:
+    """For an emptyDir that could not be read. A volume for settings is usually filled at each start."""
+    return container.has_access and is_data_volume(mount) and "config" not in f"{mount.volume} {basename(mount.folder)}"
+
+
 def is_synced(container: Container, mount: Mount) -> bool:
     return any(_SYNCS_FILES.search(program.image) for program in container.users_of(mount))
 

@@ -23,9 +23,11 @@ from portkey_migrate.lab.world import Simulation
 
 
 def act(world: Simulation, cluster: str, pod: Object, container: Object, action: str) -> Result:
-    """The result of an action of `data/databases/database_scripts` or `data/pod_files`."""
+    """The result of an action of `data/databases/database_scripts`, `data/memory` or `data/pod_files`."""
     if action == "list_files":  # the containers of the lab write only to their volumes
         return {"stdout": "listed\n"}
+    if action == "describe_keys":
+        return {"code": 1, "stdout": "", "stderr": "the lab runs no Redis\n"}
     if action == "restore":
         return {"stdout": "restored\n", "takes": world.latency("dump")}
     is_postgres = "postgres" in container["image"]

@@ -216,6 +216,6 @@ def at_once(method: Method) -> Method:
             "back": {
                 "none": "no data to keep",
                 "copied": "K3s continues with its own files: what was written on Talos is lost",
-            }.get(data, "keeps all writes (same data)"),
+            }.get(data, "keeps writes to volumes (same data)"),
         },
     )

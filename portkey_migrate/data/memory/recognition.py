@@ -1,0 +1,68 @@
+"""Recognizes Redis and Valkey in a workload, and judges by their settings whether a claim gets their keys. A running server is asked instead."""
+
+from __future__ import annotations
+
+import re
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.core.cluster.programs import Program
+from portkey_migrate.data.pod_files.containers import is_within
+
+CACHE = "cache"
+DATA = "data"
+
+_IMAGE = re.compile(r"(redis|valkey)(-(server|stack|stack-server|bundle|cluster|alpine|photon|\d.*))?")
+_SERVER_COMMAND = re.compile(r"(^|[;&\n]|\bexec |-\w*c )\s*(/\S*/)?(redis|valkey)-server(\s|$)")
+_CLIENT_COMMAND = re.compile(r"\b((redis|valkey)-cli|sleep|tail|crond?)\b")
+_START_SCRIPT = re.compile(r"entrypoint|(run|start[\w-]*)\.sh")
+_SENTINEL = re.compile(r"--sentinel|(^|/)(redis|valkey)-sentinel(\s|$)|start-sentinel")
+_USUAL_FOLDERS = ("/data", "/bitnami/redis/data", "/bitnami/valkey/data", "/var/lib/redis")
+
+
+def is_server(program: Program) -> bool:
+    """An exporter, a sentinel or a container that only uses the client has no keys."""
+    if not program.keeps_running or program.pods.get("restartPolicy", "Always") != "Always":
+        return False
+    command = " ".join(program.written_words)
+    if _SENTINEL.search(command):
+        return False
+    is_client = _CLIENT_COMMAND.search(command) and not _START_SCRIPT.search(command)
+    return bool(_SERVER_COMMAND.search(command) or (_IMAGE.fullmatch(program.short_image) and not is_client))
+
+
+def may_lose_keys(program: Program) -> bool:
+    """Whether the settings of a server show no claim that gets its keys. A replica gets them from its primary again."""
+    modes = {value for name, value in program.variables.items() if name.endswith("_REPLICATION_MODE")}
+    if modes & {"slave", "replica"} or {"--replicaof", "--slaveof"}.intersection(program.words):
+        return False
+    if _values(program, "save") == {""} and "yes" not in _values(program, "appendonly"):
+        return True
+    return not any(_lasts(program, folder) for folder in likely_folders(program))
+
+
+def likely_folders(program: Program) -> list[str]:
+    """Where a server saves, by its settings or as the usual images do."""
+    stated = sorted(folder for folder in _values(program, "dir") if folder.startswith("/"))
+    if stated or program.spec.get("workingDir"):
+        return stated or [program.spec["workingDir"]]
+    return [folder for folder in _USUAL_FOLDERS if "bitnami" in program.image or "bitnami" not in folder]
+
+
+def workloads_to_decide(assignment: Assignment, app: str) -> list[str]:
+    """The names that `migrate init` writes under `in-memory`. For an operator's object it is that of the workload which owns the Pods."""
+    names = []
+    for workload in assignment.apps[app].workloads:
+        if any(is_server(program) and may_lose_keys(program) for program in assignment.programs_of(workload)):
+            created = assignment.index.children.get(workload, ())
+            names += [key.name for key in created if key.kind in ("Deployment", "StatefulSet")] or [workload.name]
+    return names
+
+
+def _lasts(program: Program, folder: str) -> bool:
+    return any(is_within(folder, mounted) for mounted in program.lasting_folders)
+
+
+def _values(program: Program, setting: str) -> set[str]:
+    """The first word of each value that a setting has, as an option or as a line of a file."""
+    text = "\n".join([" ".join(word or '""' for word in program.words), *program.variables.values(), *program.files])
+    return {value.strip("\"'") for value in re.findall(rf"(?:^[ \t]*|--){setting} +(\S+)", text, re.MULTILINE)}

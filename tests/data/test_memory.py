@@ -1,0 +1,119 @@
+"""What follows from the answer of Redis and from the plan. tests/e2e/test_memory.py asks real servers."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+import yaml
+
+from portkey_migrate.apps.assignment.assignment import propose
+from portkey_migrate.apps.assignment.objects import ClusterObjects
+from portkey_migrate.commands.inspection.memory import memory_lines
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.moves.registry import check_by_id
+from tests.data.test_pod_files import AT_START, LATER, NO_SHELL, listing, timestamp
+from tests.support.manifests import workload
+from tests.support.speedtest import clusters, pod  # noqa: F401 - a fixture
+
+SNAPSHOT = listing(f"file 9 {LATER} /data/dump.rdb")
+LOG = listing(f"file 9 {LATER} /data/appendonlydir/appendonly.aof.1.incr.aof", f"file 9 {LATER} /data/appendonlydir/appendonly.aof.manifest")
+NO_FILES = listing()
+NO_PASSWORD = CommandResult(1, "", "NOAUTH Authentication required.")
+
+
+def answer(**facts):
+    facts = {"role": "master", "aof_enabled": 0, "dir": "/data", "save": "3600 1", "db0": "keys=20,expires=0", "db3": "keys=8,expires=1"} | facts
+    return CommandResult(0, "".join(f"{name}:{value}\n" for name, value in facts.items()) + "described\n", "")
+
+
+def claim_at(folder):
+    return {"volumeMounts": [{"name": "claim", "mountPath": folder}]}
+
+
+@pytest.fixture
+def look(clusters):  # noqa: F811 - a fixture
+    def run_check(stated="", *, files=NO_FILES, reply=None, left=(), name="speedtest", **fields):
+        def ask(words, _timeout, stdin):
+            assert ("canary" in stdin, "canary" in str(words)) == (True, False)
+            return reply or answer()
+
+        running = pod("speedtest-1")
+        container = {"name": "c", "image": "redis:8", "args": ["--requirepass", "canary"], **fields}
+        running["spec"] = {"nodeName": "metal0", "containers": [container], "volumes": [{"name": "claim", "persistentVolumeClaim": {}}]}
+        running["status"] |= {"phase": "Running", "containerStatuses": [{"name": "c", "state": {"running": {"startedAt": timestamp(AT_START)}}}]}
+        clusters.source.put(running)
+        context = clusters.context()
+        context.runner = lambda *_: files
+        context.ports = SimpleNamespace(run=ask)
+        context.app = replace(context.app, in_memory={name: stated} if stated else {})
+        context.plan = replace(context.plan, pod_files_left_behind=left)
+        return check_by_id("no-data-ends-with-a-pod").run(context)
+
+    return run_check
+
+
+@pytest.mark.parametrize("files", [NO_FILES, SNAPSHOT, LOG])
+def test_cache_is_one_decision_that_covers_its_files(look, files):
+    result = look("cache", files=files)
+    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("ok", "Lost as a cache, by the plan: 28 keys of speedtest/speedtest.")
+
+
+@pytest.mark.parametrize(
+    ("situation", "verdict"),
+    [
+        ({}, "block"),
+        ({"reply": answer(db0="", db3="")}, "block"),
+        ({"reply": NO_PASSWORD}, "block"),
+        ({"files": NO_SHELL}, "block"),
+        ({"left": ("speedtest/speedtest:/data",)}, "block"),
+        ({"name": "speedtets"}, "block"),
+        (claim_at("/bitnami"), "block"),
+        (claim_at("/data") | {"reply": answer(save="")}, "block"),
+        (claim_at("/data") | {"reply": NO_PASSWORD}, "warn"),
+        (claim_at("/data/"), "ok"),
+        (claim_at("/data") | {"reply": answer(save="", aof_enabled=1)}, "ok"),
+        ({"reply": answer(role="slave"), "files": LOG}, "ok"),
+    ],
+)
+def test_data_passes_only_if_the_next_pod_gets_the_keys(look, situation, verdict):
+    assert look("data", **situation).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("situation", "verdict"),
+    [
+        ({}, "warn"),
+        ({"files": SNAPSHOT}, "warn"),
+        ({"files": LOG}, "block"),
+        (claim_at("/bitnami") | {"files": SNAPSHOT}, "block"),
+        ({"files": LOG, "left": ("speedtest/speedtest:/data",)}, "ok"),
+    ],
+)
+def test_plan_without_the_decision_is_blocked_only_by_files(look, situation, verdict):
+    result = look(**situation)
+    assert (result.verdict, "28 keys" in result.message) == (verdict, True)
+
+
+@pytest.mark.parametrize(
+    ("container", "is_asked"),
+    [
+        ({}, True),
+        ({"image": "docker.io/valkey/valkey:8@sha256:00"}, True),
+        ({"image": "example/tools", "command": ["sh", "-c", "sleep 1; exec redis-server"]}, True),
+        ({"image": "example/worker", "args": ["--host", "redis-server"]}, False),
+        ({"image": "oliver006/redis_exporter"}, False),
+        ({"command": ["sh", "-c", "while redis-cli ping; do sleep 9; done"]}, False),
+        ({"command": ["redis-server", "/etc/sentinel.conf", "--sentinel"]}, False),
+        ({"env": [{"name": "REDIS_REPLICATION_MODE", "value": "replica"}]}, False),
+        (claim_at("/data"), False),
+        (claim_at("/bitnami"), True),
+        (claim_at("/store") | {"args": ["--dir", "/store"]}, False),
+        (claim_at("/data") | {"args": ["--save", ""]}, True),
+        (claim_at("/data") | {"args": ["--save", "", "--appendonly", "yes"]}, False),
+    ],
+)
+def test_init_asks_about_a_server_whose_keys_no_claim_gets(container, is_asked):
+    shop = workload("Deployment/shop/shop", pods={"initContainers": [{"name": "c", "image": "redis", "restartPolicy": "Always", **container}]})
+    lines = memory_lines(propose(ClusterObjects.from_manifests([shop])), "shop")
+    assert yaml.safe_load("\n".join(lines)) == ({"in-memory": {"shop": {"decide": ["cache", "data"]}}} if is_asked else None)

@@ -11,6 +11,7 @@ from ipaddress import IPv4Network
 from portkey_migrate.apps.workloads.in_containers import run_in
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
+from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
@@ -54,7 +55,7 @@ def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     remedies = []
     for member in inventory.members:
         pod = next(filter(is_ready, context.pods(member.ref("source"))), {})
-        for container in value_at(pod, "spec.containers") or ():
+        for container in (program.spec for program in running_programs(pod.get("spec", {}))):
             folders = [mount["mountPath"] for mount in container.get("volumeMounts") or () if not _NO_SETTINGS.match(mount["mountPath"])]
             result, name = run_in(context, pod, container["name"], "sh", "-c", script, "sh", *folders), f"{member.label}/{container['name']}"
             for place in lists_without_talos(result.stdout, of_k3s, of_talos):

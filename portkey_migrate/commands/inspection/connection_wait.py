@@ -1,0 +1,54 @@
+"""Proposes the `connection-wait` of a plan, from the app that takes longest to stop and start on K3s."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any
+
+from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.workloads.slow_ends import sleep_before_stop
+from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.relays import DEFAULT_WAIT, LONGEST_WAIT
+from portkey_migrate.core.text import as_in_a_plan, duration
+from portkey_migrate.core.yaml_writer import entry
+from portkey_migrate.data.downtime import PROMOTION, STOP_AND_ROUTE, seconds_to_start
+
+#: Seconds for the stop of one workload, which Kubernetes does not record. Home Assistant takes 5 to 10.
+_STOP = 10.0
+#: For the last copy of the files, and for a start that is slower than the one on K3s.
+_MARGIN = 1.5
+
+
+def connection_wait_lines(home: Home) -> list[str]:
+    """The lines for migration.yaml. There are none if no connection will wait for a stopped app."""
+    restarts = {
+        app.name: STOP_AND_ROUTE + sum(_seconds_to_restart(home.assignment, workload) for workload in app.workloads)
+        for app in home.apps
+        if home.proposals[app.name].method != "stateless" and home.assignment.apps[app.name].of_kind("Service")
+    }
+    if home.all_at_once or not restarts:
+        return []
+    slowest = max(restarts, key=restarts.__getitem__)
+    wait = min(math.ceil(restarts[slowest] * _MARGIN / DEFAULT_WAIT) * DEFAULT_WAIT, LONGEST_WAIT)
+    reason = f"for a stopped app; {slowest} may need {duration(restarts[slowest])} to stop and start"
+    return [entry("connection-wait", as_in_a_plan(wait), reason), ""]
+
+
+def _seconds_to_restart(assignment: Assignment, workload: ObjectKey) -> float:
+    """The stop and the start of a workload. The delays of its probes count too, because a Pod may no longer show how long its start took."""
+    if workload.kind == "CronJob":
+        return 0.0
+    containers = []
+    for template in assignment.pods_of(workload):
+        containers += template.spec.get("containers") or ()
+    pods = [assignment.objects[key] for key in assignment.index.children.get(workload, ()) if key.kind == "Pod"]
+    start = max([seconds_to_start(pods) or 0.0, *map(_delay_of_probes, containers)])
+    stop = PROMOTION if workload.kind == "Cluster.postgresql.cnpg.io" else _STOP
+    return max(map(sleep_before_stop, containers), default=0) + stop + start
+
+
+def _delay_of_probes(container: Mapping[str, Any]) -> float:
+    return max(float(value_at(container, f"{probe}.initialDelaySeconds") or 0) for probe in ("startupProbe", "readinessProbe"))

@@ -186,9 +186,10 @@ def _needs(context: Context, pods: Sequence[AppPod], services: Mapping[ObjectKey
         if member.kind not in OWNERS:
             yield f"{member.kind.partition('.')[0]} {member.name}, which an operator runs"
     own = {*_THIS_POD, *(host.name for host in inventory.hosts)}
-    for container in (container for pod in pods for container in containers_of(pod.spec)):
-        texts = [*container.get("args", ()), *(variable.get("value", "") for variable in container.get("env", ()))]
-        for host in (host.lower() for text in texts for host in _HOST_OF_URL.findall(text)):
+    tried = (ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members if member.kind in OWNERS and not is_off(member))
+    for program in assignment.programs_of(*tried):
+        # The URLs in files are mostly links in comments and names of schemas, and each would excuse a failure.
+        for host in _HOST_OF_URL.findall(" ".join([*program.words, *program.variables.values()]).lower()):
             is_service = host.partition(".")[0] in known and (host.count(".") <= 1 or ".svc" in host)
             if host not in own and not is_service:
                 yield f"{host}, which its settings name"

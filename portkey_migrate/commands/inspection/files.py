@@ -14,9 +14,11 @@ from portkey_migrate.apps.objects.choice import proposed_kinds
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import gitops, installs, schematics
 from portkey_migrate.commands.inspection.apps import FoundApp
+from portkey_migrate.commands.inspection.connection_wait import connection_wait_lines
 from portkey_migrate.commands.inspection.example import example_folder
 from portkey_migrate.commands.inspection.folders import large_folders, method_line, volume_lines
 from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
+from portkey_migrate.commands.inspection.memory import memory_lines
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
@@ -64,6 +66,7 @@ def migration(home: Home) -> str:
     if home.all_at_once:
         place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
         lines += ["all-at-once: # all apps are down until all machines run Talos", "  outage: 8h", f"  {entry('exports', place)}", ""]
+    lines += connection_wait_lines(home)
     if kinds := proposed_kinds(key for app in home.assignment.apps.values() for key in (*app.owned, *app.shared)):
         lines += ["copy-kinds: # custom resources that move with their apps; remove a kind whose copy would act outside the cluster"]
         lines += [*(f"  - {value(kind)}" for kind in kinds), ""]
@@ -194,6 +197,7 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
         lines.append("    " + entry("select", [_selector(selector) for selector in app.select]))
     lines += ["    " + entry(key, setting) for key, setting in proposal.settings.items() if key != "volumes"]
     lines += [f"    {line}" for line in volume_lines(home, app)]
+    lines += [f"    {line}" for line in memory_lines(home.assignment, app.name)]
     if app.installed:
         with_history = "Talos has it with 0 replicas. To give up the history of Prometheus, take that out of `select`"
         alone = "each cluster has its own Prometheus, and on Talos its Alertmanager has 0 replicas"

@@ -86,7 +86,7 @@ class App:
     concurrent_shares: tuple[str, ...] = ()  # "server:/path" of each share to which other workloads may write while the app moves
     strategy: str = ROLLING
     databases: Mapping[str, DatabaseSettings] = field(default_factory=dict)  # by WORKLOAD or WORKLOAD/CONTAINER
-    keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": each volume itself
+    keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": a new claim for each volume
     accept_lost_acls: bool = False
     trial: str = "skip"  # run | accept-failure | skip
     stop: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # the kind of an operator → the fields with which its Pods end

@@ -482,7 +482,7 @@ class AppEntry(Entry):
         default_factory=dict, description="Settings for single volumes, by NAMESPACE/CLAIM or by the folder that a Pod mounts with `hostPath`."
     )
     keep_replaced_in: Name | None = Field(
-        None, description="A claim on K3s, in the namespace of the volumes, for what a copy back replaces. Default: each volume itself."
+        None, description="A claim on K3s, in the namespace of the volumes, for what a copy back replaces. Default: a new claim for each volume."
     )
     in_memory: dict[Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")], Literal["cache", "data"]] = Field(
         default_factory=dict,

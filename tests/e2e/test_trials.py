@@ -170,6 +170,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
     assert "It was not tried: no program on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
     assert case.served_by("http://herald.home.arpa/") == "cellar"
     assert outside_server == {"/herald"}
+    case.migrate("rollback all -y")
     assert case.faults() == []
 
 

@@ -52,6 +52,7 @@ def test_plan_is_written_without_changing_the_clusters(tmp_path: Path) -> None:
         assert operator.lab.ask("stats")["api_calls"] - calls <= 2 * MAX_CALLS
         written = {file: file.read_text() for file in folder.rglob("*.yaml")}
         assert {"phases/migration.yaml", "phases/apps.yaml", "phases/0-ready.yaml"} <= {str(file.relative_to(folder)) for file in written}
+        assert "\n  trial: run #" in written[folder / "phases" / "apps.yaml"]
         assert "name: our-home" in written[folder / "phases" / "migration.yaml"]
         again = operator.run_command("init", "-o", "json")
         assert {file: file.read_text() for file in folder.rglob("*.yaml")} == written

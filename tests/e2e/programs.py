@@ -20,7 +20,7 @@ import tomllib
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from tests.e2e.apps.packages import IN_EACH_SAMPLE, PACKAGES, Packages
+from tests.e2e.apps.packages import CLIENT_LIBRARIES, IN_EACH_SAMPLE, PACKAGES, Packages
 
 HERE = Path(__file__).resolve().parent
 REPOSITORY = HERE.parents[1]
@@ -156,6 +156,11 @@ def unpacked_folder() -> Path:
 def app_folder(name: str) -> Path:
     """Has the files of a real app, each at the path that it has in the app's image."""
     return CACHE / f"app-{name}-{_digest([repr(PACKAGES[name]).encode()])}"
+
+
+def clients_folder() -> Path:
+    """Has the libraries with which the tests use the real apps."""
+    return CACHE / f"clients-{_digest(text.encode() for text in (*CLIENT_LIBRARIES, sys.version))}"
 
 
 def go_programs() -> dict[str, Path]:
@@ -326,6 +331,11 @@ def install_app(name: str) -> None:
     _install_once(app_folder(name), f"the app {name} into the cache", lambda folder: _install_app_packages(folder, PACKAGES[name]))
 
 
+def install_clients() -> None:
+    command = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", str(clients_folder()), *CLIENT_LIBRARIES]
+    _install_once(clients_folder(), "the clients of the real apps", lambda _folder: _run(command, "pip"))
+
+
 def install_servers() -> None:
     """Installs what the suite `conformance` needs. This does not need root."""
     _install_once(conda_folder(), "Kubernetes, Traefik, helm, restic and talosctl from conda-forge", _install_conda_packages)
@@ -354,6 +364,7 @@ def install_all() -> None:
     for name in IN_EACH_SAMPLE if os.environ.get("SAMPLE") else PACKAGES:
         install_app(name)
     if not os.environ.get("SAMPLE"):
+        install_clients()
         install_gitops()
         install_vm()
 

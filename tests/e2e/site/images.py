@@ -7,11 +7,13 @@ A name that contains a key of `RECIPES` gets that image, whatever its tag. Any o
 import hashlib
 import io
 import json
+import mmap
 import os
 import re
 import shutil
 import subprocess
 import tarfile
+import tempfile
 from functools import cache
 from itertools import product
 from pathlib import Path
@@ -28,7 +30,7 @@ MARIADB_TOOLS = "expr hostname mariadb mariadb-dump mariadb-install-db mariadbd 
 POSTGRES_LIBRARIES = ("dict_snowball", "libpqwalreceiver", "plpgsql")
 POSTGRES_TOOLS = "initdb pg_basebackup pg_controldata pg_ctl pg_dump pg_dumpall pg_isready pg_restore pg_rewind postgres psql"
 
-blobs: dict[str, bytes] = {}
+blobs: dict[str, bytes | mmap.mmap] = {}
 
 
 def _store(kind, content):
@@ -98,6 +100,16 @@ class Layer:
 
     def store(self):
         return _store("layer.v1.tar", self.archive())
+
+
+def whole_folder(root, *leave_out):
+    """The layers for an environment of conda-forge: this machine's C library, and the folder, which is too large to be kept in memory."""
+    glibc = Layer()
+    glibc.copy(*(f"/usr/lib/x86_64-linux-gnu/lib{name}" for name in ("dl.so.2", "m.so.6", "pthread.so.0", "rt.so.1", "util.so.1")))
+    with tempfile.TemporaryFile() as archive:
+        patterns = [f"--exclude={pattern}" for pattern in ("usr/local/include", *leave_out)]
+        subprocess.run(["tar", "--create", *patterns, "usr"], cwd=root, stdout=archive, check=True)
+        return [glibc.store(), _store("layer.v1.tar", mmap.mmap(archive.fileno(), 0))]
 
 
 def _root_layer():

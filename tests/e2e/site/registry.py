@@ -1,32 +1,24 @@
 """The site's image registry, which has an image for every name and can only be pulled from."""
 
-import importlib
 import re
 import threading
 from functools import cache
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 
+from tests.e2e import apps
+from tests.e2e.apps.packages import PACKAGES
 from tests.e2e.site import images
 
 NAME = "registry.home.arpa"
 PORT = 5000
-#: The file in `apps/` whose function `image` makes the image of this name.
-APP_IMAGES = {
-    "dnsmasq": "dnsmasq",
-    "eclipse-mosquitto": "mosquitto",
-    "ntfy": "ntfy",
-    "redis": "redis",
-    "valkey": "redis",
-}
+#: The app whose function `image` makes the image of this name.
+APP_IMAGES = {name: name for name in PACKAGES} | {"eclipse-mosquitto": "mosquitto", "mongo": "mongodb", "rq": "redis", "valkey": "redis"}
 
 
 @cache
 def _image(name):
-    """An app's file is imported only now, because a sample has not installed the libraries of its client."""
-    if name in APP_IMAGES:
-        return importlib.import_module(f"tests.e2e.apps.{APP_IMAGES[name]}").image(name)
-    return images.by_name(name)
+    return apps.load(APP_IMAGES[name]).image(name) if name in APP_IMAGES else images.by_name(name)
 
 
 class Registry:

@@ -1,0 +1,92 @@
+"""The home that the real apps share: they run on K3s, their clients write, and all that goes wrong is collected."""
+
+import time
+import traceback
+from contextlib import contextmanager
+
+from tests.e2e import apps
+from tests.e2e.case import CASES
+from tests.e2e.judge import Outage, announced_downtimes, unexcused
+from tests.e2e.judge.witness import Witness
+from tests.e2e.site.waiting import wait_for
+
+
+def say(text):
+    print(f"== {time.strftime('%T')} {text}", flush=True)  # noqa: T201 - pytest shows it
+
+
+class Home:
+    def __init__(self, case, names, stack):
+        """Deploys these apps and those that they call, and starts their clients. `stack`: an ExitStack, which ends them."""
+        self.case = case
+        self.faults = []
+        self.clients = {}
+        for name in names:
+            for needed in (name, *apps.load(name).Users.needs):
+                self.clients[needed] = apps.load(needed).Users(needed, case)
+        case.source.kubectl("apply", *(f"--filename={CASES / 'apps' / name}.yaml" for name in self.clients))
+        for cluster in case.clusters:
+            stack.callback(cluster.kubectl, "delete", "clusterrole,clusterrolebinding", "prometheus", "--ignore-not-found")
+        self._point_names_to(case.source)
+        case.source.wait_for_workloads(*self.clients, seconds=900)
+        self._witness = Witness()
+        stack.callback(self._witness.stop)
+        for client in self.clients.values():
+            stack.callback(client.stop)
+            with self.attending(client):
+                client.set_up()
+                client.start()
+                self.wait_for_writes(client)
+                client.answers.clear()  # the first requests can come before the route exists
+
+    def _point_names_to(self, cluster):
+        self.case.site.set_addresses([client.host for client in self.clients.values()], cluster.machine.address)
+
+    def change_dns(self):
+        """The names lead to Talos, and the clients connect again."""
+        self._point_names_to(self.case.target)
+        for client in self.clients.values():
+            client.stop()
+            client.start()
+
+    def add_fault(self, client, text):
+        self.faults.append(f"{client.name}: {text}")
+        say(f"FAULT {self.faults[-1]}")
+
+    @contextmanager
+    def attending(self, client):
+        """The client writes often meanwhile. An error becomes a fault, so that the other apps still get their turn."""
+        client.is_busy = True
+        try:
+            yield
+        except Exception:  # noqa: BLE001 - the test fails with all faults at its end
+            self.add_fault(client, f"{traceback.format_exc(limit=-3)}The last request: {client.answers[-1:]}")
+        finally:
+            client.is_busy = False
+
+    @staticmethod
+    def wait_for_writes(client):
+        before = len(client.answers)
+        wait_for(f"three writes to {client.name}", lambda: sum(answer.status == 200 for answer in client.answers[before:]) >= 3)
+
+    def check_writes(self, client, moment):
+        self.wait_for_writes(client)
+        acknowledged = set(client.acknowledged)
+        if lost := acknowledged - set(client.stored()):
+            self.add_fault(client, f"lost {len(lost)} of {len(acknowledged)} acknowledged writes {moment}")
+            client.acknowledged -= lost
+
+    def check_requests(self, client):
+        """Judges the requests since the last call. As for the judge, a downtime excuses them if a busy computer made it outlast the wait."""
+        answers = list(client.answers)
+        del client.answers[: len(answers)]
+        downtimes = announced_downtimes(self.case.json("history")).get(client.name, ())
+        failed = [answer for answer in answers if answer.status != 200]
+        lengths = ", ".join(f"{end - start:.0f} s" for start, end in downtimes)
+        say(f"{client.name}: {len(client.acknowledged)} writes, {len(failed)} of {len(answers)} requests failed, downtimes: {lengths}")
+        unusual = [answer for answer in failed if not client.fails_at_any_restart(answer.content["error"])]
+        if wrong := unexcused(unusual, [Outage(start, end, self.case.connection_wait) for start, end in downtimes]):
+            self.add_fault(client, f"{len(wrong)} requests failed, first {wrong[:8]}. Announced: {downtimes}")
+
+    def all_faults(self):
+        return [*self.faults, *(f"two writers: {first} and {second}" for first, second in self._witness.conflicts)]

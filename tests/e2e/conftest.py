@@ -17,7 +17,7 @@ from tests.e2e.site.network import Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
 
 #: A sample has the tests of these files, four with a Talos machine, all others that need no cluster, and one more.
-WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_rolling.py", "test_vaultwarden.py")
+WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_real_apps.py", "test_rolling.py", "test_vaultwarden.py")
 #: Each sample starts Cilium, and so has this test.
 CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was"
 #: Tests with these fixtures take longer than a whole sample may.

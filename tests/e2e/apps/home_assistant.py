@@ -13,6 +13,8 @@ from tests.e2e.site.waiting import wait_for
 LIST = {"entity_id": "todo.shopping"}
 BROKER = {"broker": "mosquitto.mosquitto", "port": 1883, "other_settings": {"set_client_cert": False, "set_ca_cert": "off"}}
 POD_NETWORKS = ["10.42.0.0/16", "10.244.0.0/16"]
+#: These files for browsers and for other languages only make the image larger.
+NOT_NEEDED = ("frontend_es5/*", "frontend_latest/*", "static/translations", "translations/[!e]*.json", "home_assistant_intents/data/[!e]*")
 #: Home Assistant exits with 100 when it wants to be started again. The official image has a supervisor for that.
 ENTRY_POINT = b"""\
 #!/bin/sh
@@ -29,7 +31,7 @@ def image(name):
     layer = images.Layer()
     layer.add("init", ENTRY_POINT)
     layer.add_folder("config")
-    python = images.whole_folder(programs.app_folder(name), "frontend_es5/*", "*.js.map", "*.js.br", "*.js.gz")
+    python = images.whole_folder(programs.app_folder(name), *NOT_NEEDED)
     return images.manifest([images.busybox(), *python, layer.store()], Entrypoint=["/init"], WorkingDir="/config")
 
 

@@ -30,7 +30,7 @@ from tests.data.volume_copy.volumes import change, mounted
 #: In a move, a file that has not changed for ten minutes is not read again. The benchmark does not wait so long after it has created its files.
 AT_REST = 1.0
 _PAGE, _IN_FOLDER = 8192, 500
-_IMAGE = (24 << 10, "mkfs.ext4", "-q", "-N", "2200000", "-E", "assume_storage_prezeroed=1")  # MiB, and the command
+IMAGE = (24 << 10, "mkfs.ext4", "-q", "-N", "2200000", "-E", "assume_storage_prezeroed=1")  # MiB, and the command
 Result = tuple[str, str, str, bool]
 
 
@@ -56,6 +56,13 @@ def large_file(folder: Path, size: int) -> None:
             file.write(os.urandom(1 << 20))
 
 
+def change_pages(database: Path) -> None:
+    """Changes 1 % of them."""
+    pages = database.stat().st_size // _PAGE
+    for page in random.sample(range(pages), pages // 100):
+        change(database, page * _PAGE, os.urandom(_PAGE))
+
+
 def _processor_seconds(pid: int) -> float:
     """With those of the children that have ended."""
     return sum(map(int, Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()[11:15])) / os.sysconf("SC_CLK_TCK")
@@ -71,10 +78,10 @@ def peak_memory(copy: Copy) -> list[float]:
     return [int(status.split("VmHWM:")[1].split()[0]) / 1024 for status in statuses]
 
 
-def own_pass(copy: Copy, kind: str) -> Cost:
+def own_pass(copy: Copy, kind: str, **options: str) -> Cost:
     os.sync()
     began, used = time.perf_counter(), sum(map(_processor_seconds, _pids(copy)))
-    result = copy.send(kind)
+    result = copy.send(kind, **options)
     return Cost(time.perf_counter() - began, sum(map(_processor_seconds, _pids(copy))) - used, result["sent_bytes"])
 
 
@@ -147,12 +154,7 @@ def small(work: Path, scale: float, rounds: int) -> Iterator[Result]:
 def large(work: Path, scale: float, rounds: int) -> Iterator[Result]:
     size = int(2048 * scale) << 20
     large_file(work / "source", size)
-
-    def write() -> None:
-        for page in random.sample(range(size // _PAGE), size // _PAGE // 100):
-            change(work / "source" / "database", page * _PAGE, os.urandom(_PAGE))
-
-    first, last = passes(work, rounds, write)
+    first, last = passes(work, rounds, lambda: change_pages(work / "source" / "database"))
     yield first_pass_result(f"{size >> 20} MiB file", first)
     share = compared(name := f"last pass, {size >> 20} MiB file, 1 % changed", last)[0].sent / size
     yield name, f"{share:.1%} sent", "<= 7%", share <= 0.07  # noqa: PLR2004 - the limit
@@ -194,7 +196,7 @@ def main() -> int:
         parser.error("rsync is not installed")
     results: list[Result] = []
     for name in arguments.cases or cases:
-        with empty_folder("volume-copy") as folder, mounted(folder / "image", *_IMAGE) if arguments.image else nullcontext(folder) as work:
+        with empty_folder("volume-copy") as folder, mounted(folder / "image", *IMAGE) if arguments.image else nullcontext(folder) as work:
             (work / "source").mkdir()
             results += cases[name](work, arguments.scale, arguments.rounds)
     return print_results(results)

@@ -13,6 +13,7 @@ class Purpose(StrEnum):
     WITHOUT_TALOS = "requested by the operator, who has stated that Talos is off"
     WITHOUT_COPY = "requested by the operator, who has declined the copy back"
     OVERWRITES = "requested by the operator, who has given up the files that the copy back replaces"
+    KEEPS_IN_VOLUME = "requested by the operator, who lets the app see the files that the copy back replaces"
     COMPLETES = "completes the rollback that was made while Talos was off"  # it runs the postponed rows
     RESTORES = "restores K3s from the snapshots of its VMs"  # `Transition.of` has taken them
     REWINDS = "K3s was restored from snapshots"  # a subject returns to its state at the time of `Transition.of`

@@ -127,7 +127,7 @@ class SmallDisk:
 
     @property
     def film(self):
-        (volume,) = Path(f"{self._kubelet}/root{self._folder}").iterdir()
+        (volume,) = Path(f"{self._kubelet}/root{self._folder}").glob("*_notes_notes")
         return volume / "film"
 
     def rewrite(self, mebibytes, seed):

@@ -7,7 +7,6 @@ import subprocess
 
 import pytest
 
-from tests.data.volume_copy.volumes import unpacked
 from tests.e2e.case import CASES
 from tests.e2e.site.ceph import STORAGE_CLASS, Ceph, CephCsi
 from tests.e2e.site.waiting import wait_for
@@ -50,9 +49,10 @@ def test_claim_for_one_pod_and_app_that_allows_no_other_folder(case):
     said = case.migrate("rollback app queue -y")
     assert said.partition(" To move it to Talos:")[0].endswith("K3s serves the users of queue.")
     assert case.served_by("http://queue.home.arpa/") == "attic"
-    (kept,) = unpacked(on_k3s).iterdir()
+    (kept,) = case.source.volume_folder("queue", "pm-kept-queue").iterdir()
     assert set() < set((kept / "ids").read_text().split()) < set((on_k3s / "ids").read_text().split())
     delete_kept_files(case, said)
+    wait_for("the kept files to be deleted", lambda: not kept.exists())
     assert sorted(path.name for path in on_k3s.iterdir()) == ["ids", "orders-0", "socket"]
 
     case.migrate("advance app ledger --to protected -y")
@@ -97,6 +97,7 @@ def test_sender_ends_with_the_pod_of_the_app_but_not_in_the_downtime(case):
     events = case.source.get("/api/v1/namespaces/ledger/events")["items"]
     assert len({event["involvedObject"]["uid"] for event in events if event["involvedObject"]["name"] == sender["name"]}) == 2
     said = case.migrate("rollback app ledger -y")
+    assert "claim ledger/pm-kept-ledger" in said
     delete_kept_files(case, said)
     assert "portkey" not in case.source.kubectl("-n", "ledger", "exec", "deployment/ledger", "--", "ls", "-A", "/data")
     assert case.faults() == []

@@ -2,7 +2,6 @@
 
 import shutil
 
-from tests.data.volume_copy.volumes import unpacked
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site.waiting import wait_for
 
@@ -54,9 +53,10 @@ def test_automatic_rollback_copies_back_what_a_worker_wrote_on_talos(case):
     said = case.migrate("advance app fetcher -y", status=6)
 
     assert (on_k3s / "fetched").read_text().startswith((on_talos / "fetched").read_text())
-    (kept,) = unpacked(on_k3s).iterdir()
+    (kept,) = case.source.volume_folder("fetcher", "pm-kept-fetcher").iterdir()
     assert "cellar" not in (kept / "fetched").read_text()
-    assert f".portkey-migrate-kept-{kept.name}.*" in said.replace(" ", "")
+    assert "claim fetcher/pm-kept-fetcher on K3s" in said
+    assert not [*on_k3s.glob(".portkey-*")]
     assert "has to be prepared again" in case.migrate("advance app fetcher -y", status=3)
     assert case.faults() == []
 
@@ -84,6 +84,7 @@ def test_k3s_keeps_its_files_after_the_volume_on_talos_was_lost(case):
     assert case.served_by(FETCHER) == "attic"
     assert ids(on_k3s) >= before
     assert not (on_k3s / ".portkey-migrate-copy").exists()
+    wait_for("the empty claim to go", lambda: "pm-kept" not in case.source.kubectl("--namespace=fetcher", "get", "pvc"))
     assert faults_except(case, "failed requests", "lost writes") == []
 
 
@@ -115,13 +116,14 @@ def test_app_returns_while_talos_is_off_and_its_writes_there_are_kept(case):
     assert "This deletes them" in case.migrate("rollback app fetcher --to planned -y", status=2)
     on_k3s_only = ids(on_k3s)
     case.migrate("advance app fetcher --to protected -y")
-    (kept,) = unpacked(on_talos).iterdir()
+    (kept,) = case.target.volume_folder("fetcher", "pm-kept-fetcher").iterdir()
+    assert not [*on_talos.glob(".portkey-migrate-ke*")]
     assert ids(kept) >= only_on_talos
     assert ids(on_talos) >= on_k3s_only
 
     case.migrate("advance app fetcher --to committed -y")
     case.site.set_address("fetcher.home.arpa", case.target.machine.address)
     case.migrate(f"finish {TYPED}")
-    assert not [*on_talos.glob(".portkey-migrate-kept*")]
+    wait_for("the kept files to be deleted", lambda: not kept.exists())
     assert ids(on_talos) >= on_k3s_only
     assert case.served_by(FETCHER) == "cellar"

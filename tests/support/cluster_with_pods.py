@@ -44,7 +44,10 @@ class Cluster(ToySystem, ContainerLogs):
         if (change.call, change.ref.kind) == ("patch", "Pod"):  # a merge patch keeps the other annotations
             self.objects[change.ref][0]["metadata"]["annotations"] |= unflatten(change.after)["metadata"]["annotations"]
             return ""
-        return super().send(change, seen, token)
+        uid = super().send(change, seen, token)
+        if (change.after or {}).get("spec.type") == "NodePort":
+            self.objects[change.ref][0]["spec"]["ports"] = [{"port": 8474, "nodePort": 30001}]
+        return uid
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         return [
@@ -55,6 +58,11 @@ class Cluster(ToySystem, ContainerLogs):
 
     def kubectl(self) -> str:
         return f"kubectl --context {self.side}"
+
+    def read_request(self, method, path, what, query, body):
+        """Answers a dry run."""
+        error = self.refusal(Change(Ref(self.side, body["kind"], APP, body["metadata"]["name"]), None, body))
+        return ApiReply(error.status, json.dumps({"message": error.message}).encode()) if error else ApiReply(201, b"{}")
 
     def get_once(self, path, what, query, timeout):
         """Answers the requests for a log, and for the Secrets whose values are masked in it."""
@@ -73,5 +81,3 @@ class Cluster(ToySystem, ContainerLogs):
             if "containers" in one.get("spec", {}):
                 one["spec"].setdefault("nodeName", "node")
                 one.setdefault("status", {"phase": "Running", "hostIP": "192.168.1.20"})
-            if one.get("spec", {}).get("type") == "NodePort":
-                one["spec"]["ports"] = [{"port": 8474, "nodePort": 30001}]

@@ -32,7 +32,8 @@ CLAIMS, VOLUMES, HOST_PATHS, NFS, CEPH = "claims", "volumes", "host-paths", "nfs
 _CEPH_DRIVER = ".csi.ceph.com"  # how its name ends
 _CEPH_DAEMONS = ("rook-ceph-osd", "rook-ceph-mon")  # values of the label `app`
 #: Claims with a second copy: of a trial restore, and the clone, the restore and the cache of VolSync. Their volumes can outlast them.
-_COPIES = re.compile(r"pm-trial-.*|volsync-.*-(src|dest|cache)")
+#: Kept files are older versions of the files in the volume beside them, and end with the same machine.
+_COPIES = re.compile(r"pm-trial-.*|pm-kept-.*|volsync-.*-(src|dest|cache)")
 #: Folders of the platform, with all below them. What Longhorn and Rook keep in theirs is found by their volumes and daemons.
 _PLATFORM_FOLDERS = (
     "/bin",

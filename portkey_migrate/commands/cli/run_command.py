@@ -50,6 +50,7 @@ class SharedOptions(NamedTuple):
     talos_is_off: bool = False
     without_copy: bool = False
     overwrite: bool = False
+    keep_in_volume: bool = False
     from_snapshots: bool = False
 
     @property
@@ -87,6 +88,7 @@ class SharedOptions(NamedTuple):
             from_snapshots=self.from_snapshots,
             without_copy=self.without_copy,
             overwrite=self.overwrite,
+            keep_in_volume=self.keep_in_volume,
             unverified=self.unverified,
             prompt=progress_output.prompt(no_input=self.no_input),
         )

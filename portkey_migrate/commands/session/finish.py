@@ -24,15 +24,17 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.journal import file, outages, state_files
+from portkey_migrate.journal.kept_files import exposed
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
-from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps
+from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps, stores
 from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
 from portkey_migrate.moves.finish.recipe import DISKS, refs_of
 from portkey_migrate.moves.finish.single_copies import single_copies
@@ -52,6 +54,7 @@ _KINDS = {
     LABEL: "label of a namespace",
     EMPTY_NAMESPACE: "Namespace of a stand-in",
     KEPT_FILES: "replaced files",
+    CLAIM: "claim with replaced files",
     RestorePolicy.kind: "the policy Retain of a volume",
     **dict.fromkeys(DISKS, "disk of K3s"),
 }
@@ -159,7 +162,7 @@ class Finisher:
 
     def _only_copies(self, context: Context) -> Iterator[str]:
         """A move keeps files on Talos only if K3s has never had them."""
-        for ref in (ref for ref in refs_of(context.copies) if ref.kind == KEPT_FILES):
+        for ref in (ref for ref in refs_of(context.copies) if ref.kind in (KEPT_FILES, CLAIM)):
             yield f"This deletes {_name(ref)}, the only copy of what was written on Talos and never copied to K3s"
         for app in (app for app in self._apps() if app.state != FORGOTTEN):
             try:
@@ -200,7 +203,7 @@ class Finisher:
         apps = self._apps()
         machines = tuple(name for name in self.plan.nodes if self.subjects.recorded_method(self.subjects.find(f"node/{name}")))
         stays = tuple(dict.fromkeys(self._what_stays(changes, context)))
-        warnings = (*self._broken(apps), *single_copies(context))
+        warnings = (*self._broken(apps), *single_copies(context), *_exposed_files(changes, context))
         return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings)
 
     def _apps(self) -> list[Subject]:
@@ -266,11 +269,20 @@ class Finisher:
             yield from (Listed(_K3S, "old volume, unless its disk was erased" if machines else "old volume", name) for name in volumes)
         kept = (ref for ref in kept_files(context) if ref not in changes and (ref.system == "target" or not machines))
         yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept)
+        yield from (Listed(_K3S, _KINDS[CLAIM], _name(ref)) for ref in stores(context, "source"))
         yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
             is_erased = machine.hardware is not None and any(disk.has_k3s for disk in machine.hardware.erased_disks)
             advice = "" if is_erased else ". The K3s disk still has old data and Secrets, so erase it yourself"
             yield Listed(machine.name, "disks", f"any that Talos was not installed on{advice}")
+
+
+def _exposed_files(changes: Sequence[Ref], context: Context) -> Iterator[str]:
+    """The kept files that stay in the volume of an app. One on a file server outlives K3s."""
+    removed = {(ref.system, _name(ref)) for ref in changes if ref.kind == KEPT_FILES}
+    for found in exposed(context.migration.sent_rows()):
+        if (found.side, f"{found.claim}/{found.name}") not in removed:
+            yield f"Old files stay in {found}, unless you have deleted them or that volume. Any app that mounts it can read them"
 
 
 def _what(ref: Ref) -> str:

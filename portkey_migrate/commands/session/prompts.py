@@ -22,6 +22,7 @@ class Options:
     talos_is_off: bool = False
     without_copy: bool = False
     overwrite: bool = False
+    keep_in_volume: bool = False
     from_snapshots: bool = False
     unverified: bool | None = None  # accept servers whose TLS certificate is not verified; None: as pinned
     prompt: Prompt | None = None  # asks on the terminal; None: there is no terminal

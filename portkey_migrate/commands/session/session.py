@@ -367,7 +367,7 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
         subjects = Subjects(plan, journal, clusters, ports, stranded_apps=stranded_apps, before_change=leases.check)
         write_ahead = WriteAhead(subjects, copies)
         report = events.to_each(write, partial(notices.on_event, subjects=subjects), write_ahead.on_event)
-        waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite)
+        waiver = Waiver(options.talos_is_off, options.without_copy, options.overwrite, options.keep_in_volume)
         transitions = Transitions(subjects, report, connections.name != "real", waiver, lambda: command.is_stopping, write_ahead)
         add_rollback_recipes(subjects)
         if journal.older_copy is not None:

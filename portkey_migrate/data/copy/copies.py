@@ -12,6 +12,7 @@ import hmac
 import json
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from http import HTTPStatus
@@ -29,7 +30,8 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, System
 from portkey_migrate.data.copy import copy_pods
-from portkey_migrate.data.copy.copy_pods import CONTAINER, REQUEST_FIELD
+from portkey_migrate.data.copy.copy_pods import CONTAINER, REQUEST_FIELD, STORED_IN, WHY_NO_STORE
+from portkey_migrate.data.copy.store import CLAIM, NO_STORE, REQUIRED, Store
 from portkey_migrate.data.copy.volume_copy import program_files
 
 SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Sender", "Receiver", "Pull"
@@ -81,6 +83,11 @@ class Pass:
     def claim_on(self, side: str) -> str:
         """A throwaway claim has another name than the real one, because a StorageClass can name folders after claims."""
         return self.helper if self.trial and side == self.receiver else self.claim
+
+    @property
+    def written_claim(self) -> Ref:
+        side = self.sides()[0]
+        return Ref(side, CLAIM, self.pod(side).namespace, self.claim_on(side))
 
     def sides(self, kind: str = HELPERS) -> tuple[str, ...]:
         if kind == SENDER or self.name == RESTORE:
@@ -152,6 +159,8 @@ class Copies(HelperPods):
         if change.after is None:
             for side in copy.sides(change.ref.kind):
                 scope_earlier_fence(self.systems, copy.pod(side), part(token, f"scope-{side}"))
+            if change.ref.kind == HELPERS:
+                self._delete_unused_store(copy, token)
             for n, ref in enumerate(copy.helpers(change.ref.kind)):
                 self.delete(ref, part(token, n))
             return ""
@@ -169,6 +178,7 @@ class Copies(HelperPods):
         output = self.output(copy.pod(copy.sender), CONTAINER)  # after the Pods, so that it has the last line of one that has ended
         line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("id") in (request_id, None)), {})
         status = {"line": line, "unread": output["problem"], "forbidden": output["forbidden"], "phase": value_at(sender.object, "status.phase")}
+        status["why_no_store"] = value_at(pods[copy.sides()[0]].object, WHY_NO_STORE) or ""
         # The Pod that writes ends well only after a complete last pass or a restore. That is all that a role without `get pods/log` sees.
         has_ended_well = copy.name in (LAST, RESTORE) and value_at(pods[copy.sides()[0]].object, "status.phase") == "Succeeded"
         if line.get("phase") in ("done", "restored") or (has_ended_well and (output["forbidden"] or copy.name == RESTORE)):
@@ -249,7 +259,8 @@ class Copies(HelperPods):
             ref.name.startswith(copy.helper) and value_at(seen.object, MADE_BY_FIELD) == move and not seen.deleting for ref, seen in left.items()
         )
         can_receive = receiver is None or (not _loss(copy.receiver, receiver) and copy_pods.fits(receiver.object or {}, sent))
-        if is_own and can_receive and copy.pod(copy.sender) not in left:
+        has_this_program = all(value_at(seen.object, "data") == program_files() for ref, seen in left.items() if ref.kind == "ConfigMap")
+        if is_own and can_receive and has_this_program and copy.pod(copy.sender) not in left:
             return
         for n, ref in enumerate(left):
             self.delete(ref, part(token, f"replace-{n}"))
@@ -279,8 +290,63 @@ class Copies(HelperPods):
         self.refuse_other_users(copy.pod(side), copy.claim_on(side))  # files that arrive replace those of the volume
         if (kept := sent.get("keep_in")) and self._is_gone(Ref(side, "PersistentVolumeClaim", copy.namespace, kept)):
             raise SendRefused(0, "NotFound", f"namespace {copy.namespace} on K3s has no claim {kept}, which `keep-replaced-in` names")
-        pod = copy_pods.writer(copy.helper, copy.claim_on(side), sent, side, "restore" if copy.name == RESTORE else "receive")
-        self._start_program(copy, side, move, pod, token)
+        store = Store(self.kube(side), copy.written_claim, sent.get("folders_of_app", ()))
+        pod_with = partial(copy_pods.writer, copy.helper, copy.claim_on(side), sent, side, "restore" if copy.name == RESTORE else "receive")
+        if not copy_pods.wants_store(sent):
+            may_have_files = "store" in sent and store.has_volume() and not store.flaw()
+            self._start_program(copy, side, move, pod_with(store.ref.name if may_have_files else ""), token)
+        elif why := self._start_with_store(copy, move, store, pod_with(store.ref.name), token):
+            if sent["store"] == REQUIRED:
+                raise SendRefused(0, NO_STORE, f"the files that the copy replaces get no claim of their own: {why}", limit=1200)
+            self._start_program(copy, side, move, {**pod_with(""), WHY_NO_STORE: why}, token.replace("#", ":without-store#"))
+
+    def _start_with_store(self, copy: Pass, move: str, store: Store, pod: Fields, token: str) -> str:
+        """Returns why the writer cannot have a store, or "". Most classes create a volume only for a Pod, so only its start shows that."""
+        writer = copy.pod(store.ref.system)
+        if why := value_at(store.kube.read(writer).object, WHY_NO_STORE):
+            return str(why)
+        is_new = not store.has_volume()
+        if why := store.flaw() or self._create_store(store, move, token):
+            return why
+        self._start_program(copy, writer.system, move, pod, token)
+        try:
+            self.wait_for(lambda: value_at(store.kube.read(writer).object, "spec.nodeName"), f"no Pod can use claim {store.ref.name}", writer)
+        except SendRefused as refusal:
+            if not is_new:  # it may have files that this copy needs
+                raise
+            why = refusal.message
+        if why := why or store.flaw():
+            self.delete(writer, part(token, "writer-with-store"))
+            if is_new:
+                self._delete_store(store, token)
+            self.wait_for(partial(self._is_gone, writer), f"{writer} is not deleted")
+        return str(why)
+
+    def _create_store(self, store: Store, move: str, token: str) -> str:
+        """Returns why the cluster refuses it, or ""."""
+        try:
+            if not store.exists():
+                self.create(store.ref, {MADE_BY_FIELD: move, **store.content()}, part(token, "store"))
+        except SendRefused as refusal:
+            if refusal.status == HTTPStatus.TOO_MANY_REQUESTS:
+                raise
+            return refusal.message
+        return ""
+
+    def _delete_unused_store(self, copy: Pass, token: str) -> None:
+        """Only a writer that has ended can tell that its store stays empty."""
+        store = Store(self.kube(copy.sides()[0]), copy.written_claim)
+        writer = copy.pod(store.ref.system)
+        pod = store.kube.read(writer).object
+        if not copy_pods.claim_at(pod, STORED_IN):
+            return
+        records = self.output(writer, CONTAINER)["records"] if value_at(pod, "status.phase") == "Succeeded" else ()
+        if any(record.get("store_is_empty") for record in records) or not store.has_volume():
+            self._delete_store(store, token)
+
+    def _delete_store(self, store: Store, token: str) -> None:
+        with suppress(SendRefused):  # an empty claim is no reason to stop a rollback
+            self.delete(store.ref, part(token, "unused-store"))
 
     def _start_program(self, copy: Pass, side: str, move: str, pod: Fields, token: str) -> None:
         key = hmac.new(self._key, f"{move} {copy.namespace}/{copy.helper}".encode(), hashlib.sha256).hexdigest()

@@ -10,11 +10,15 @@ from typing import Any
 from portkey_migrate.apps.storage.helper_pods import DEADLINE, placed
 from portkey_migrate.core.cluster.names import COPY_LABEL, FENCE, MADE_BY, WITHOUT_HELPER_PODS
 from portkey_migrate.core.model import Fields, escape_key, unflatten, value_at
+from portkey_migrate.data.copy.store import PREFERRED, REQUIRED
 from portkey_migrate.data.copy.volume_copy import ENVIRONMENT
 from portkey_migrate.data.copy.volume_copy.tree import KEPT
 
 CONTAINER = "copy"
-KEPT_IN = "/kept"  # where a receiver has the claim for what it replaces
+KEPT_IN = "/kept"  # where a receiver has the claim that `keep-replaced-in` names
+STORED_IN = "/store"  # and where it has the store
+#: The annotation of a receiver that says why it has no store.
+WHY_NO_STORE = f"metadata.annotations.{escape_key('portkey-migrate.io/no-store')}"
 #: The annotation of the sender that asks for a pass. The kubelet writes it to a file at once, while a ConfigMap can take a minute.
 REQUEST = "portkey-migrate.io/pass"
 REQUEST_FIELD = f"metadata.annotations.{escape_key(REQUEST)}"
@@ -28,10 +32,20 @@ def sender(helper: str, claim: str, sent: Fields, side: str, request: str) -> Fi
     return {REQUEST_FIELD: request, **_pod(helper, claim, sent, side, arguments, {"request": {"downwardAPI": {"items": [item]}}})}
 
 
-def writer(helper: str, claim: str, sent: Fields, side: str, command: str) -> Fields:
-    """`command`: `receive` or `restore`."""
-    kept = {"kept": {"persistentVolumeClaim": {"claimName": sent["keep_in"]}}} if sent.get("keep_in") else {}
-    return _pod(helper, claim, sent, side, [command, *(["--keep-in", KEPT_IN] if kept else [])], kept)
+def writer(helper: str, claim: str, sent: Fields, side: str, command: str, store: str) -> Fields:
+    """`command`: `receive` or `restore`. `store`: the name of that claim, or ""."""
+    claims = {"kept": sent.get("keep_in"), "store": store}
+    arguments = [command, *(["--store", STORED_IN] if store else [])]
+    if sent.get("keep_in"):
+        arguments += ["--keep-in", KEPT_IN]
+    elif store and wants_store(sent):
+        arguments += ["--keep-in", STORED_IN]
+    volumes = {name: {"persistentVolumeClaim": {"claimName": other}} for name, other in claims.items() if other}
+    return _pod(helper, claim, sent, side, arguments, volumes)
+
+
+def wants_store(sent: Fields) -> bool:
+    return sent.get("store") in (REQUIRED, PREFERRED)
 
 
 def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[str], more: Mapping[str, Mapping[str, Any]]) -> Fields:
@@ -43,7 +57,7 @@ def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[s
         "state": {"emptyDir": {}},
         **more,
     }
-    written = ("state",) if arguments[0] == "serve" else ("state", "volume", "kept")
+    written = ("state",) if arguments[0] == "serve" else ("state", "volume", "kept", "store")
     paths = {name: "/program/volume_copy" if name == "program" else f"/{name}" for name in volumes}
     container: dict[str, Any] = {
         "name": CONTAINER,
@@ -58,10 +72,21 @@ def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[s
     return {_LABEL_FIELD: helper, **placed(spec, sent.get(side) or {})}
 
 
+def claim_at(pod: Mapping[str, Any] | None, path: str) -> str:
+    """The claim that a Pod of a copy has mounted there, or ""."""
+    volume = next((volume for volume in value_at(pod, "spec.volumes") or () if f"/{volume['name']}" == path), None)
+    return str(value_at(volume, "persistentVolumeClaim.claimName") or "")
+
+
 def fits(receiver: Mapping[str, Any], sent: Fields) -> bool:
-    """Whether a receiver has the place for kept files that the plan names now."""
-    kept = next((volume for volume in value_at(receiver, "spec.volumes") or () if volume["name"] == "kept"), None)
-    return bool((value_at(kept, "persistentVolumeClaim.claimName") or "") == sent.get("keep_in", ""))
+    """Whether a receiver has the place for kept files that a pass asks for."""
+    if claim_at(receiver, KEPT_IN) != sent.get("keep_in", ""):
+        return False
+    is_any_place_right = value_at(sent, "request.discard") and value_at(receiver, "status.phase") == "Running"
+    if is_any_place_right or (sent.get("store") == PREFERRED and value_at(receiver, WHY_NO_STORE)):
+        return True
+    keeps_in_store = any(container.get("args", [])[-2:] == ["--keep-in", STORED_IN] for container in value_at(receiver, "spec.containers") or ())
+    return keeps_in_store == wants_store(sent)
 
 
 # ---- the same as commands, for the rollback runbook ----
@@ -93,11 +118,10 @@ def commands_by_hand(
 ) -> Iterator[Sequence[str]]:
     """Copies the files while the app is stopped on both clusters. The checksums show whether `kubectl exec` has lost the end of the archive.
 
+    The earlier files of the receiver go to the operator's computer, where no app reads them.
     `sender` and `receiver`: how a kubectl command for that side begins.
     """
     pod, archive = f"{helper}-by-hand", f"{claim}.tar"
-    aside = f"mkdir $old && find . -mindepth 1 -maxdepth 1 ! -name '{KEPT}*' -exec mv -t $old {{}} +"
-    keep = f"cd /volume && umask 077 && old={KEPT}-by-hand-$(date +%s) && {aside} && tar -cSf $old.tar $old && sync && rm -r $old"
     for kubectl in (sender, receiver):
         yield [*kubectl, "delete", "pod", helper, "--ignore-not-found"]  # of a copy that `migrate` has begun
         if has_earlier_fence:
@@ -109,6 +133,21 @@ def commands_by_hand(
     yield [*sender, "exec", pod, "--", "sh", "-c", "tar -C /volume -cf - . | sha256sum"]
     yield ["openssl", "dgst", "-sha256", "-r", archive]  # continue only if both are equal; not every Mac has sha256sum
     yield ["sh", "-c", f"{write} sh -c 'cat > /tmp/archive && sha256sum /tmp/archive' < {shlex.quote(archive)}"]  # and this one too
-    yield [*receiver, "exec", pod, "--", "sh", "-c", f"{keep} && tar -C /volume -xpf /tmp/archive && sync"]
+    yield ["sh", "-ec", _replacement_by_hand(claim, shlex.join([*receiver, "exec", pod, "--"]))]
     for kubectl in (sender, receiver):
         yield [*kubectl, "delete", "pod", pod, "--wait"]
+
+
+def _replacement_by_hand(claim: str, in_pod: str) -> str:
+    """A script that deletes the files of a volume only when this computer has them whole, and then unpacks the new ones."""
+    replace = f"find /volume -mindepth 1 -maxdepth 1 ! -name {KEPT}\\* -exec rm -rf {{}} + && tar -C /volume -xpf /tmp/archive && sync"
+    lines = (
+        f"umask 077; set -C; old={claim}-replaced-$(date +%s).tar",
+        f"{in_pod} tar -C /volume -cSf - . > $old",
+        "sync",
+        "here=$(openssl dgst -sha256 -r $old)",
+        f'there=$({in_pod} sh -c "tar -C /volume -cSf - . | sha256sum")',
+        '[ "${here%% *}" = "${there%% *}" ] || { echo "$old is incomplete, so repeat this command" >&2; exit 1; }',
+        f'{in_pod} sh -c "{replace}"',
+    )
+    return "; ".join(lines)

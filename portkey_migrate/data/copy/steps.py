@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app, place_of_app
@@ -12,15 +10,13 @@ from portkey_migrate.apps.workloads.pod_problems import explain
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
-from portkey_migrate.core.cluster.workloads import claims_of_pods
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
-from portkey_migrate.core.model.results import LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
-from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
-from portkey_migrate.core.text import count, duration
-from portkey_migrate.data.copy import copy_pods
+from portkey_migrate.core.steps import OnRollback, Retry, Step
+from portkey_migrate.core.text import duration
 from portkey_migrate.data.copy.copies import (
     AGAIN,
     COPY_ANYWAY,
@@ -37,7 +33,12 @@ from portkey_migrate.data.copy.copies import (
     Pass,
     copies_of,
 )
+from portkey_migrate.data.copy.copy_pods import STORED_IN
+from portkey_migrate.data.copy.kept_files import KeptFiles
+from portkey_migrate.data.copy.store import CLAIM, IF_IT_EXISTS, PREFERRED, REQUIRED, folders_of_app, store_of
+from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.data.volumes.claims import MakeClaim, spec_of_copy
+from portkey_migrate.journal import kept_files
 from portkey_migrate.systems.kube import kube_of
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.
@@ -78,6 +79,7 @@ class CopyVolume(_OfPass):
     send_timeout = PATIENCE
     retry = Retry.RENEWED
     overwrites: bool = False  # of a copy back: the operator does without the files and blocks that it replaces
+    keeps_in_volume: bool = False  # of a copy back: the operator has agreed that the app sees them
 
     @property
     def effect(self) -> str:
@@ -116,8 +118,8 @@ class CopyVolume(_OfPass):
             "image": helper_image(context, COPY_IMAGE),
             "source": node_of_app(context, "source", self.namespace, self.claim) or self._earlier_node(context),
         }
-        if self._pass.sides()[0] == "source" and context.app is not None and context.app.keep_replaced_in:
-            sent["keep_in"] = context.app.keep_replaced_in
+        if self.copy == RESTORE or "keep" in self._options(context):
+            sent |= self._place_for_kept_files(context)
         if self.copy == RESTORE:
             return sent
         sent["target"] = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
@@ -131,6 +133,18 @@ class CopyVolume(_OfPass):
             sent["idle"] = _IDLE if may_be_anywhere(context, self.namespace, self.claim, self.sender) else 0
         return sent
 
+    def kept_files(self, context: Context) -> KeptFiles:
+        return KeptFiles(context, self._pass.written_claim)
+
+    def _place_for_kept_files(self, context: Context) -> dict[str, Any]:
+        """No downtime waits for an operator because of a store, and a move says in its question that it has none."""
+        sent = {"store": PREFERRED, "folders_of_app": folders_of_app(context, self._pass.sides()[0])}
+        if named := self.kept_files(context).named_claim:
+            return {**sent, "store": IF_IT_EXISTS, "keep_in": named}
+        if self.overwrites or self.keeps_in_volume:
+            return {**sent, "store": IF_IT_EXISTS}
+        return {**sent, "store": REQUIRED} if self.copies_back and self.copy != LAST else sent
+
     def _options(self, context: Context) -> dict[str, Any]:
         """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
         if not self.copies_back:
@@ -141,9 +155,11 @@ class CopyVolume(_OfPass):
         mark = (filled.after or {})[MADE_BY_FIELD] if filled is not None and has_mark else ""
         # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
         is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.label}" not in context.changes
+        result = context.results.get(f"copy-{LAST}:source/{self.label}")
         return {
             "keep": context.key,
             "expect": mark,
+            **({"witnesses": result.values["witnesses"]} if result is not None and "witnesses" in result.values else {}),
             **({"since_mark": True} if is_only_pass else {}),
             **({"discard": True} if self.overwrites else {}),
         }
@@ -252,44 +268,57 @@ class CopyVolume(_OfPass):
         if "lost_acl" in line and not self.copies_back and not (context.app is not None and context.app.accept_lost_acls):
             remedy = "In phases/apps.yaml, give the volume another `storage-class`, or the app `accept-lost-acls: true`"
             return block(f"{status['warning']}. Users can lose access to such files, and their group can gain it. {remedy}")
-        values = {"sha256": line.get("sha256") or "", **({"seconds": line["seconds"]} if "seconds" in line else {})}
+        values = {"sha256": line.get("sha256") or "", **{name: line[name] for name in ("seconds", "witnesses") if name in line}}
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
             text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+        values |= self._exposure(status, context)
         fix = ""
-        if kept := line.get("kept"):  # a rollback names it at its end
-            where, fix = self._where_kept(kept, context)
-            values |= {LEFTOVER: kept["folder"], LEFTOVER_TEXT: ". ".join([*warnings, where])}
+        if line.get("kept"):  # a rollback names it at its end
+            where, fix = self._where_kept(status, context)
+            folders = [kept["folder"] for kept in (line["kept"], *line.get("also_kept", ()))]
+            values |= {LEFTOVER: folders[-1], LEFTOVER_TEXT: ". ".join([*warnings, where])}
+            values |= {kept_files.STORE: store_of(self._pass.written_claim).name} if STORED_IN in folders else {}
             text = text if self.copies_back else where
         return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings])).changed(fix=Fix(to_copy=fix))
+
+    def _exposure(self, status: Mapping[str, Any], context: Context) -> dict[str, Any]:
+        """The values of a result about kept files that the app can read. The question of a move names those, and those that are to come."""
+        fields = {self.sender: "exposed_on_sender", self._pass.sides()[0]: "exposed_on_receiver"}
+        seen = {side: status["line"][field] for side, field in fields.items() if field in status["line"]}
+        values = {kept_files.EXPOSED: seen} if seen else {}
+        if self.copies_back or self.copy != TIMED:
+            return values
+        claim = f"{self.namespace}/{self.claim}"
+        found = [recorded for recorded in kept_files.exposed(context.migration.sent_rows()) if recorded.claim == claim] if not seen else []
+        for side, names in seen.items():
+            found += [kept_files.Exposed(side, claim, name) for name in names]
+        sentences = [f"{kept_files.warning(found)}."] if found else []
+        if why := status["why_no_store"]:
+            sentences.append(self.kept_files(context).forecast(why))
+        of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim))
+        if why := of_rollback.why_exposed():  # an automatic rollback asks nobody
+            sentences.append(of_rollback.forecast(why))
+        return {**values, FOR_THE_QUESTION: " ".join(sentences)} if sentences else values
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""
         claim = self._claim(context)
         return claim.object is None or claim.deleting
 
-    def _where_kept(self, kept: Mapping[str, Any], context: Context) -> tuple[str, str]:
-        """A sentence, and the command that deletes the files on K3s. On Talos, `migrate finish` does that."""
-        name = kept["folder"].removeprefix(f"{copy_pods.KEPT_IN}/")
-        claim = context.app.keep_replaced_in if name != kept["folder"] and context.app is not None else self.claim
+    def _where_kept(self, status: Mapping[str, Any], context: Context) -> tuple[str, str]:
+        """The sentences, and the command that deletes the files on K3s. On Talos, `migrate finish` does that."""
+        files = self.kept_files(context)
+        places = [status["line"]["kept"], *status["line"].get("also_kept", ())]
         what = "had arrived from Talos" if self.copy == RESTORE else "the copy has replaced or deleted"
-        files = f"{name.removesuffix('tar')}*" if name.endswith(".tar") else name  # large files lie beside the archive, and belong to it
-        text = f"What {what} ({count(kept['files'], 'file')}, {mebibytes(kept['bytes'])}) is kept in {files} of claim {self.namespace}/{claim}"
-        if self._pass.sides()[0] == "target":
-            return f"{text} on Talos", ""
-        place = self._earlier_node(context) or self._beside_app(context)
-        run = copy_pods.run_by_hand("pm-discard", claim, helper_image(context, COPY_IMAGE), copy_pods.deletion_of_kept(name), place)
-        command = f"{kube_of(context, 'source').kubectl()} {shlex.join(['-n', self.namespace, *run, '--rm', '--attach'])}"
-        return f"{text} on K3s", context.migration.as_script(f"delete-{self.namespace}_{self.claim}-{context.key}", command)
-
-    def _beside_app(self, context: Context) -> Fields:
-        """The place of a Pod that starts when the app runs on K3s again, on a node that is not known yet."""
-        for member in inventory_of(context).members:
-            workload = context.get(member.ref("source")).object if member.namespace == self.namespace else None
-            if (selector := value_at(workload, "spec.selector")) and self.claim in chain(*claims_of_pods(member.kind, workload, member.replicas)):
-                term = {"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}
-                return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
-        return {}
+        sentences = [files.where(kept, what) for kept in places]
+        if not places[-1]["folder"].startswith("/"):
+            sentences.append("Warning: the app can read these files, and may serve or sync them")
+            sentences += [f"They got no claim of their own: {status['why_no_store'].rstrip('.')}"] if status["why_no_store"] else []
+        if files.claim.system == "target":
+            return ". ".join(sentences), ""
+        command = " && ".join(files.deletion(kept["folder"], self._earlier_node(context)) for kept in places)
+        return ". ".join(sentences), context.migration.as_script(f"delete-{self.namespace}_{self.claim}-{context.key}", command)
 
     def _start_of(self, warning: str, reason: str, context: Context) -> str:
         """Why no files arrive yet."""
@@ -304,6 +333,8 @@ class CopyVolume(_OfPass):
         """What the operator can do about an error of the program."""
         if reason == NO_ROOM_TO_KEEP and self.copies_back:
             return ". Free some room on K3s, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
+        if reason == KEPT_IS_MISSING:
+            return f". It was in claim {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` has named"
         if reason in ("no-room", NO_ROOM_TO_KEEP):
             size = f"`volumes: {{{self.namespace}/{self.claim}: {{size: …}}}}` in phases/apps.yaml"
             return ". Enlarge the volume on K3s" if self.copies_back else f". Free some room on Talos, or give the copy another size: {size}"

@@ -85,7 +85,7 @@ class VolumeCopy(Program):
         problem = self._problem(world)
         if not problem and self.options.side == "restore":
             if volumes.restore(world, self.data):
-                self._write(phase="restored", kept={})
+                self._write(phase="restored", **self._about_kept_files())
                 return Exit(0)
             problem = "The unfinished copy has not kept the earlier files"
         if problem:
@@ -118,6 +118,10 @@ class VolumeCopy(Program):
                 secret = world.store.get(self.cluster, "Secret", self.pod["metadata"]["namespace"], volume["secret"]["secretName"])
                 return str((secret or {}).get("data", {}).get(name, ""))
         return ""
+
+    def _about_kept_files(self) -> Object:
+        """The lab keeps nothing beyond the end of a copy."""
+        return {"store_is_empty": True} if getattr(self.options, "store", None) else {}
 
     def _write(self, **fields: Any) -> None:
         self.log.append(json.dumps({**({"id": self.request["id"]} if "id" in self.request else {}), **fields}))
@@ -201,7 +205,7 @@ class VolumeCopy(Program):
         size, self.receiver, self.has_index = self._size(world), None, True
         figures = {"pass": self.request["pass"], "entries": size.files, "bytes": size.bytes, "seconds": round(now - self.asked_at, 2)}
         for side in (self, receiver):
-            side._write(phase="done", **figures, sha256=whole)  # noqa: SLF001 (a process of the same program)
+            side._write(phase="done", **figures, sha256=whole, **(receiver._about_kept_files() if is_last else {}))  # noqa: SLF001 (a process of the same program)
         if is_last and self.request.get("seal"):
             _containers(world, receiver.cluster).end_process(world, receiver.pod, 0)
         return self._end_request(now, 0)
@@ -243,6 +247,7 @@ def _parser() -> argparse.ArgumentParser:
     receiver.add_argument("--port", type=int, default=8474)
     for writer in (receiver, restore):
         writer.add_argument("--keep-in")
+        writer.add_argument("--store")
     server.add_argument("--request", required=True)
     server.add_argument("--idle", type=float, default=0.0)
     sender.add_argument("--to", required=True)

@@ -18,9 +18,9 @@ from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.engine.subjects import Subjects
-from portkey_migrate.moves.rollback.copies_back import copy_back, lacks_room_to_keep, replication_back
+from portkey_migrate.moves.rollback.copies_back import cannot_keep, copy_back, may_keep_in_volume, replication_back
 from portkey_migrate.moves.rollback.rows import place_of_data
-from portkey_migrate.moves.rollback.waivers import OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY
+from portkey_migrate.moves.rollback.waivers import KEEP_IN_VOLUME, OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY
 from portkey_migrate.moves.rollback.without_talos import needs_talos
 
 
@@ -68,7 +68,12 @@ def waivers_to_offer(subjects: Subjects, back: Transition, context: Context, err
         return []
     step, command = copy_back(row), f"migrate rollback {arguments(back.subject)}"
     can_go_without = (step and not step.overwrites) or replication_back(row)
-    applies = {OVERWRITE: lacks_room_to_keep(error), WITHOUT_COPY: can_go_without, TALOS_IS_OFF: needs_talos(row, context)}
+    applies = {
+        KEEP_IN_VOLUME: may_keep_in_volume(step, error, context),
+        OVERWRITE: step and cannot_keep(error),
+        WITHOUT_COPY: can_go_without,
+        TALOS_IS_OFF: needs_talos(row, context),
+    }
     offers = [Hint(f"{command} {option}") for option, is_offered in applies.items() if is_offered]
     return [Hint(command, "tries again"), *offers] if offers else []
 

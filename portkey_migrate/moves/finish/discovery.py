@@ -21,10 +21,13 @@ from portkey_migrate.core.model.results import LEFTOVER
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.copy import copies
+from portkey_migrate.data.copy.copy_pods import KEPT_IN
 from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.data.copy.store import store_of
 from portkey_migrate.data.databases.dumps import TryDump
 from portkey_migrate.data.exports import repository
 from portkey_migrate.data.volumes.retention import OWN_POLICY, RestorePolicy, has_its_claim
+from portkey_migrate.journal.kept_files import Exposed, exposed
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk
@@ -75,13 +78,24 @@ def temporary_objects(context: Context, side: str) -> list[Ref]:
 
 
 def kept_files(context: Context) -> list[Ref]:
-    """The folders in which copies have kept the files and blocks that they replaced, each as CLAIM/FOLDER."""
-    results = ((step, row.result.values) for step, row in sent_steps(context) if isinstance(step, CopyVolume) and row.result is not None)
-    return [
-        Ref("source" if step.copies_back or step.copy == copies.RESTORE else "target", KEPT_FILES, step.namespace, f"{step.claim}/{values[LEFTOVER]}")
-        for step, values in results
-        if LEFTOVER in values
-    ]
+    """The archives and folders in which copies have kept what they replaced, each as CLAIM/NAME. Those in a store are not among them."""
+    rows = [(step, row) for step, row in sent_steps(context) if isinstance(step, CopyVolume) and row.result is not None]
+    still_there = set(exposed(row for _, row in rows))
+    found = []
+    for step, row in rows:
+        claim = step.kept_files(context).claim
+        name = row.result.values.get(LEFTOVER, "") if row.result is not None else ""
+        if name.startswith(KEPT_IN) or Exposed(claim.system, f"{claim.namespace}/{claim.name}", name) in still_there:
+            found.append(Ref(claim.system, KEPT_FILES, claim.namespace, f"{claim.name}/{name}"))
+    return found
+
+
+def stores(context: Context, side: str) -> list[Ref]:
+    """The claims for kept files that a cluster still has."""
+    passes = (row.change for step, row in sent_steps(context) if isinstance(step, CopyVolume))
+    refs = (store_of(copies.Pass.of(change.ref).written_claim) for change in passes if change is not None and "store" in change.sent_only)
+    found = _existing(context, (ref for ref in refs if ref.system == side and side in context.sides))
+    return [ref for ref, manifest in found.items() if value_at(manifest, MADE_BY_FIELD)]
 
 
 def retained_volumes(context: Context) -> dict[Ref, bool]:
@@ -190,6 +204,7 @@ def changes_at_the_end(task: Task, context: Context) -> list[Ref]:
         *(temporary_objects(context, "source") if "source" in context.sides else ()),
         *temporary_objects(context, "target"),
         *(ref for ref in kept_files(context) if can_be_discarded(ref, context)),
+        *stores(context, "target"),
         *(ref for ref, can_get_it in retained_volumes(context).items() if can_get_it),
         *restore_points(context),
         *vm_snapshots(context),

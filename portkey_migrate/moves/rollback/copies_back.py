@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate.data.cloudnative_pg.replication import AdmitClients, OfCluster, Promote, StopWrites
 from portkey_migrate.data.copy.steps import NO_ROOM_TO_KEEP, CopyVolume
+from portkey_migrate.data.copy.store import NO_STORE
+from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.moves import stored_items
 
 if TYPE_CHECKING:
+    from portkey_migrate.core.cluster.context import Context
     from portkey_migrate.core.errors import MigrateError
     from portkey_migrate.journal.writer import Journal
 
@@ -28,10 +31,35 @@ def replication_back(row: Row | NewRow) -> OfCluster | None:
     return item if isinstance(item, OfCluster) and item.copies_back else None
 
 
-def lacks_room_to_keep(error: MigrateError) -> bool:
+def cannot_keep(error: MigrateError) -> bool:
     """Whether a copy has failed only because it could not save what it replaces."""
     result = error.result
-    return result is not None and result.values.get("reason") == NO_ROOM_TO_KEEP
+    return result is not None and result.values.get("reason") in (NO_ROOM_TO_KEEP, NO_STORE, KEPT_IS_MISSING)
+
+
+def may_keep_in_volume(step: CopyVolume | None, error: MigrateError, context: Context) -> bool:
+    """Whether a copy back has failed for lack of a store, or of room in it."""
+    if step is None or step.keeps_in_volume or step.kept_files(context).named_claim:
+        return False
+    return error.result is not None and error.result.values.get("reason") in (NO_ROOM_TO_KEEP, NO_STORE)
+
+
+def exposures(rows: Sequence[NewRow], context: Context) -> dict[str, str]:
+    """By the label of a volume whose kept files the app would see: what the question says about it."""
+    volumes = {step.label: step.kept_files(context) for step in map(copy_back, rows) if step is not None}
+    return {label: files.forecast(why) for label, files in volumes.items() if (why := files.why_exposed())}
+
+
+def keeping_in_volumes(rows: Sequence[NewRow], labels: Container[str]) -> list[NewRow]:
+    """The rows of a rollback in which the copies back of these volumes need no store."""
+    out = []
+    for row in rows:
+        step = copy_back(row)
+        if step is not None and step.label in labels:
+            out.append(replace(row, item=stored_items.to_data(replace(step, keeps_in_volume=True))))
+        else:
+            out.append(row)
+    return out
 
 
 def overwriting(rows: Sequence[NewRow]) -> list[NewRow]:

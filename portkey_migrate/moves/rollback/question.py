@@ -18,7 +18,7 @@ from portkey_migrate.moves.rollback.rows import is_switchover
 
 #: What the rollback does with them, by the guarantee of the method.
 _WRITES = {
-    "kept": "The rollback keeps these writes{}.",
+    "kept": "The rollback keeps the writes to its volumes{}.",
     "lost": "K3s continues with its own files, so these writes are lost.",
     "unknown": "It is not known whether the rollback keeps them.",
 }
@@ -40,7 +40,7 @@ def rollback_question(
     `wait`: the seconds for which connections wait.
     """
     if method.guarantee.writes == "none":
-        data = "It has no data to keep."
+        data = "It has no volume to take back."
     else:
         switchover = next((row.sent_at for _, row in reversed(started_rows) if is_switchover(row)), None)
         since = f" ({switchover:%a %Y-%m-%d %H:%M} UTC)" if switchover is not None else ""

@@ -1,5 +1,6 @@
 """Rollbacks that go without Talos (`--talos-is-off`), without its newer files (`--without-copy`) or without the older ones of K3s (`--overwrite`).
 
+With `--keep-in-volume`, a rollback goes without a claim for those older files.
 The operator is told what that means before anything changes, and types the name of the plan. The journal records it as the reason of the rollback.
 """
 
@@ -31,6 +32,7 @@ from portkey_migrate.moves.rollback.copies_back import (
     copy_back,
     half_overwritten,
     has_attempt,
+    keeping_in_volumes,
     overwriting,
     replication_back,
     target_has_writes,
@@ -41,6 +43,9 @@ from portkey_migrate.moves.rollback.without_talos import is_postponed, needs_mac
 from portkey_migrate.systems.kube import kube_of
 
 TALOS_IS_OFF, WITHOUT_COPY, OVERWRITE = "--talos-is-off", "--without-copy", "--overwrite"
+KEEP_IN_VOLUME = "--keep-in-volume"
+_PURPOSES = {TALOS_IS_OFF: Purpose.WITHOUT_TALOS, WITHOUT_COPY: Purpose.WITHOUT_COPY, KEEP_IN_VOLUME: Purpose.KEEPS_IN_VOLUME}
+_ARRIVALS = "What has been copied back so far is kept. If no other claim can take it, it stays in the volume, where the app will see it."
 _WATCHER_TIMEOUT = 120.0  # seconds; Ceph stops listing a dead client after 30 (facts/ceph#frozen-writers)
 
 
@@ -51,19 +56,21 @@ class Waiver:
     talos_is_off: bool = False
     without_copy: bool = False
     overwrite: bool = False
+    keep_in_volume: bool = False
 
     @property
     def option(self) -> str:
-        return TALOS_IS_OFF if self.talos_is_off else WITHOUT_COPY if self.without_copy else OVERWRITE if self.overwrite else ""
+        given = {TALOS_IS_OFF: self.talos_is_off, WITHOUT_COPY: self.without_copy, OVERWRITE: self.overwrite, KEEP_IN_VOLUME: self.keep_in_volume}
+        return next((option for option, is_given in given.items() if is_given), "")
 
     @property
     def reason(self) -> Purpose:
-        return Purpose.WITHOUT_TALOS if self.talos_is_off else Purpose.WITHOUT_COPY if self.without_copy else Purpose.OVERWRITES
+        return _PURPOSES.get(self.option, Purpose.OVERWRITES)
 
     def applies_to(self, row: Row | NewRow, context: Context) -> bool:
         if self.talos_is_off:
             return not is_postponed(row) and needs_talos(row, context)
-        return bool(((self.without_copy or self.overwrite) and copy_back(row)) or (self.without_copy and replication_back(row)))
+        return bool((self.option and copy_back(row)) or (self.without_copy and replication_back(row)))
 
 
 @dataclass
@@ -136,10 +143,13 @@ class RollbackNeeds:
             return self._overwrite(without_returned_clusters(rows, earlier), changes)
         if claims := half_overwritten(earlier):
             self._refuse_half_overwritten(claims, can_be_completed=not (waiver.talos_is_off or self._deleted_claims(rows)))
+        if waiver.option == KEEP_IN_VOLUME:
+            return self._keep_in_volumes(without_returned_clusters(rows, earlier), changes)
         if not waiver.talos_is_off:
             self._refuse_emptied_clusters(rows)
         loss = self._loss(rows, earlier)  # the earlier data needs the earlier settings
-        for text in filter(None, (changes.warning(() if loss else None), loss, self._second_writer() if off else "")):
+        arrivals = _ARRIVALS if loss and any(row.attempt and copy_back(row) for row in earlier) else ""
+        for text in filter(None, (changes.warning(() if loss else None), loss, arrivals, self._second_writer() if off else "")):
             self.say({"event": "note", "text": text})
         question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
         ask(self.subjects, question, f"{self._command} {waiver.option}", typed=True)
@@ -164,6 +174,17 @@ class RollbackNeeds:
         question = f"{changes.warning()} {warning} Roll {self.subject.id} back?".lstrip()
         ask(self.subjects, question, f"{self._command} {OVERWRITE}", typed=True)
         return overwriting(rows)
+
+    def _keep_in_volumes(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
+        claims = sorted({step.label for row in rows if (step := copy_back(row)) is not None})
+        self.refuse_unmet(rows)
+        warning = (
+            f"Warning: the copy back keeps what it replaces or deletes in claim {', '.join(claims)} itself. "
+            "The app will see these old files, and may serve or sync them."
+        )
+        question = f"{changes.warning()} {warning} Roll {self.subject.id} back?".lstrip()
+        ask(self.subjects, question, f"{self._command} {KEEP_IN_VOLUME}", typed=True)
+        return keeping_in_volumes(rows, claims)
 
     def _refuse_half_overwritten(self, claims: Sequence[str], *, can_be_completed: bool) -> None:
         """Without the files of Talos the rollback goes on as far as it can, so that it has an end: the restore stops at the mark of the volume."""

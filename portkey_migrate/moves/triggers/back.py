@@ -23,7 +23,7 @@ from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
-from portkey_migrate.moves.rollback.copies_back import has_attempt
+from portkey_migrate.moves.rollback.copies_back import exposures, has_attempt, keeping_in_volumes
 from portkey_migrate.moves.rollback.obstacles import obstacles
 from portkey_migrate.moves.rollback.question import data_lost_with_vm, lost_writes_warning, rollback_question, work_by_hand
 from portkey_migrate.moves.rollback.reopened_phases import reopen
@@ -140,6 +140,11 @@ class Rollback(_Back):
     trigger = ROLLBACK
     later_parts: Sequence[str]  # the states to which the same command rolls back afterwards
     _source_is_ready: str = field(init=False, default="")  # what the check `rollback-is-possible` has found
+    _exposures: dict[str, str] = field(init=False, default_factory=dict)  # what the question has said about kept files
+
+    def rows(self) -> tuple[Sequence[NewRow], int | None]:
+        rows, first = super().rows()
+        return keeping_in_volumes(rows, self._exposures), first
 
     @computed_once
     def _context(self) -> Context:
@@ -227,6 +232,8 @@ class Rollback(_Back):
         question = work_by_hand(self._context) + rollback_question(
             self.subject, amount, transitions, started_rows, self.method, self._source_is_ready, wait
         )
+        self._exposures = exposures(self.rows()[0], self._context)
+        question = " ".join([*self._exposures.values(), question])
         if self.later_parts and GIT_TAKES_OVER in self.subjects.plan.tasks and self.subjects.reached(f"task/{GIT_TAKES_OVER}", "done"):
             question = f"If Talos' folder in Git has the app, this stops at {self.dest} until you run `migrate git` and commit. {question}"
         ask(self.subjects, f"{warning} Apart from that: {question}" if warning else question, command, typed=bool(warning), otherwise=command)

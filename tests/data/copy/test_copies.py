@@ -35,6 +35,7 @@ from tests.support.inventories import make_inventory
 from tests.support.journals import EMPTY_PLAN
 
 SIDES = ("source", "target")
+IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
 @dataclass
@@ -52,6 +53,7 @@ class Home:
         self.clusters = {side: Cluster(self.clock, side=side) for side in SIDES}
         for one in self.clusters.values():
             one.put("ResourceQuota", FENCE, spec={"hard": {"pods": FENCE_ON}})
+            one.put("StorageClass", "local-path", metadata={"annotations": {IS_DEFAULT: "true"}}, provisioner="rancher.io/local-path")
         self.clock.after_sleep = self.run
         self.run()
         self.copies = Copies(self.clusters, self.clock, b"key")
@@ -304,7 +306,8 @@ def test_copy_back_reports_its_figures_and_leaves_the_kept_files_to_the_end(home
     result = home.verify(BACK, change)
     (text,) = leftovers([SimpleNamespace(result=result)])
     assert result.message.startswith("3 files and folders")
-    assert f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. To delete only these saved files" in text
+    assert f".portkey-migrate-kept/move of claim {APP}/{APP} on K3s. Warning: the app can read these files" in text
+    assert "To delete only these saved files" in text
     _, command = OutcomePage("rollback", APP, "prepared", 0, [text]).blocks(wide=False)
     assert (type(command), command.text) == (Command, result.fix)  # it is never folded
     assert result.fix.startswith("kubectl --context source -n notes run pm-discard")

@@ -47,6 +47,7 @@ class Side:
         self.state.mkdir(parents=True)
         self.process: subprocess.Popen[bytes] | None = None
         self.prefix: list[str] = []  # a command that starts the program
+        self.program = Path(volume_copy.__file__).parent
         self.prelude = ""  # Python code that runs before it
         self._read = 0
 
@@ -57,7 +58,7 @@ class Side:
         command = [*self.prefix, sys.executable, "-S", *program, "--folder", str(self.volume), "--key", str(self._key), "--state", str(self.state)]
         environment = {**os.environ, **volume_copy.ENVIRONMENT, "PYTHONDONTWRITEBYTECODE": ""}
         with self._log.open("wb") as log:
-            self.process = subprocess.Popen([*command, *arguments], cwd=Path(volume_copy.__file__).parent.parent, env=environment, stdout=log)
+            self.process = subprocess.Popen([*command, *arguments], cwd=self.program.parent, env=environment, stdout=log)
         self._read = 0
 
     def kill(self) -> None:
@@ -101,6 +102,7 @@ class Copy:
         self.key.write_bytes(os.urandom(32))
         self.sender, self.receiver = Side(source, folder / "sender", self.key), Side(target, folder / "receiver", self.key)
         self.at_rest, self.keep_in = at_rest, keep_in
+        self.store: Path | None = None
         self.port = 0
         self.log: list[Line] = []  # of the sender, since the last request
         self._count, self._id = 0, ""
@@ -120,7 +122,14 @@ class Copy:
 
     @property
     def _other_place(self) -> list[str]:
-        return ["--keep-in", str(self.keep_in)] if self.keep_in else []
+        return [f"--{option}={folder}" for option, folder in {"keep-in": self.keep_in, "store": self.store}.items() if folder]
+
+    def with_store(self, store: Path) -> Self:
+        """The receiver sees this folder as another mount, as a Pod sees a second claim of local-path. It needs root."""
+        store.mkdir(exist_ok=True)
+        self.store = self.keep_in = store
+        self.receiver.prefix = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', str(store)]
+        return self
 
     def start_receiver(self, *, changes: int | None = None) -> None:
         self.target.mkdir(exist_ok=True)

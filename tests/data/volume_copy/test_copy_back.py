@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import time
 
@@ -71,6 +72,35 @@ def test_other_volume_is_refused_with_the_amount_that_would_go(copy, mark, expec
     assert "1 of 2 files, and 1,100 of 1,200 bytes" in error
     assert not (copy.target / WORK).exists()
     assert texts(copy.target) == before
+
+
+def test_deleted_mark_does_not_stop_a_copy_that_only_adds_files(copy):
+    """Nor its last pass, although the app has changed a file by then."""
+    fill(copy.target, OLD)
+    fill(copy.source, {**OLD, "added": "new"})
+    copy.send("early", keep="back", expect="move")
+    fill(copy.source, {"changed": "newer"})
+    copy.send("last", keep="back", expect="move")
+    assert texts(copy.target) == texts(copy.source)
+
+
+@pytest.mark.parametrize(("event", "error"), [("", ""), ("restored from a backup", "is missing"), ("mostly emptied", "most of its data")])
+@pytest.mark.usefixtures("recorded_changes")
+def test_volume_whose_mark_was_deleted_is_known_by_its_files(copy, tmp_path, event, error):
+    talos = copy.target
+    fill(copy.source, {"database": "x" * 1000, "photo": "y" * 200, "letter": "z"})
+    witnesses = copy.send("last", mark="move")["witnesses"]
+    fill(talos, {"database": "x" * 1001})
+    for name in (FILLED, "letter", *(["database"] if event == "mostly emptied" else [])):
+        (talos / name).unlink()
+    if event == "restored from a backup":
+        shutil.copytree(talos.rename(tmp_path / "backup"), talos)
+
+    with Copy(talos, copy.source, tmp_path) as back:
+        result = back.result("last", keep="back", expect="move", witnesses=witnesses)
+
+    assert error in result.get("error", "")
+    assert (copy.source / "letter").exists() == bool(error)
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import random
 import tempfile
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -42,8 +41,15 @@ def checksums(folder):
     return {checksum(path) for path in folder.rglob("*") if path.is_file() and not path.is_symlink()}
 
 
+@pytest.fixture
+def store():
+    """A folder on another file system."""
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        yield Path(folder)
+
+
 @pytest.mark.parametrize("seed", SEEDS)
-def test_volume_arrives_and_comes_back(tmp_path, seed):
+def test_volume_arrives_and_comes_back(tmp_path, store, seed):
     chance = random.Random(seed)  # noqa: S311 - the same in each run
     k3s, talos = RandomVolume(tmp_path / "k3s", seed), RandomVolume(tmp_path / "talos", -seed - 1)
     k3s.change(60)
@@ -59,17 +65,20 @@ def test_volume_arrives_and_comes_back(tmp_path, seed):
 
     before = checksums(k3s.root)
     talos.change(15)
-    with Copy(talos.root, k3s.root, tmp_path, at_rest=0.02) as back:
+    back = Copy(talos.root, k3s.root, tmp_path, at_rest=0.02)
+    back.store = back.keep_in = store if seed % 3 else None
+    with back:
         if seed % 2:
             pass_with_mishaps(back, chance, "early", keep="back", allow_empty=True)
             talos.change(15)
         pass_with_mishaps(back, chance, "last", keep="back", since_mark=not seed % 2, allow_empty=True)
     assert describe(k3s.root) == describe(talos.root)
-    assert before <= checksums(k3s.root) | checksums(unpacked(k3s.root))
+    assert before <= checksums(k3s.root) | checksums(back.store or unpacked(k3s.root))
+    assert not (back.store and [*k3s.root.glob(".portkey-migrate-*")])
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_unfinished_copy_back_is_undone(tmp_path, seed):
+def test_unfinished_copy_back_is_undone(tmp_path, store, seed):
     """In turns the files are kept whole, as blocks, and on another file system."""
     chance = random.Random(seed)  # noqa: S311 - the same in each run
     k3s, talos = RandomVolume(tmp_path / "k3s", seed), RandomVolume(tmp_path / "talos", -seed - 1)
@@ -77,11 +86,9 @@ def test_unfinished_copy_back_is_undone(tmp_path, seed):
     with Copy(k3s.root, talos.root, tmp_path) as copy:
         copy.send("last")
     before = describe(k3s.root)
-    with ExitStack() as stack:
-        other_place = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))) if seed % 4 >= 2 else None
-        back = Copy(talos.root, k3s.root, tmp_path, keep_in=other_place)
-        back.receiver.prelude = WITHOUT_AMPLE_ROOM if seed % 2 else ""
-        stack.enter_context(back)
+    back = Copy(talos.root, k3s.root, tmp_path, keep_in=store if seed % 4 >= 2 else None)
+    back.receiver.prelude = WITHOUT_AMPLE_ROOM if seed % 2 else ""
+    with back:
         for _ in range(2):
             talos.change(20)
             pass_with_mishaps(back, chance, "early", keep="back", allow_empty=True)

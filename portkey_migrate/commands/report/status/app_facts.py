@@ -16,7 +16,7 @@ from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.text import duration, listed
-from portkey_migrate.journal import outages
+from portkey_migrate.journal import kept_files, outages
 
 WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
 
@@ -44,6 +44,7 @@ def collect(
             "backup": _backup(facts),
             "VM snapshot": _vm_snapshots(facts),
             "kept": _leftovers(facts),
+            "old files": _old_files(facts),
         }
     known["last move"] = _last_move(facts)
     return tuple((topic, text) for topic, text in known.items() if text)
@@ -218,6 +219,21 @@ def _leftovers(facts: _RecordedFacts) -> str:
     if started is not None and stopped is not None and stopped.transition > started.transition:
         parts.append("Talos's own restic repository (not in use now)")
     return f"{', '.join(parts)}; can be deleted after the soak" if parts else ""
+
+
+def _old_files(facts: _RecordedFacts) -> str:
+    """Where rollbacks have kept what they replaced. Only a copy looks into the volumes."""
+    copies_back = (row for row in facts.past.rows if effect(row) == "copies:source" or row.name.startswith("copy-restore:"))
+    stores = dict.fromkeys(filter(None, (_values(row).get(kept_files.STORE) for row in copies_back)))
+    places = [f"claim {store} on K3s" for store in stores]
+    places += [f"{found}, which the app can read" for found in kept_files.exposed(facts.past.rows)]
+    return f"unless deleted since: {'; '.join(places)}" if places else ""
+
+
+def exposed_files(snapshot: Any) -> list[str]:
+    """A sentence for each app that has kept files in a volume. After `migrate finish`, the closing report has them."""
+    found = {} if snapshot.finish else {id_: kept_files.exposed(past.rows) for id_, past in snapshot.past.items()}
+    return [f"{id_}: {kept_files.warning(files)}, if you have not yet." for id_, files in found.items() if files]
 
 
 def _blocked_client(facts: _RecordedFacts) -> str:

@@ -4,9 +4,9 @@ This package is the program that runs in both Pods. It needs Python 3.11 or newe
 `python:3-slim` contains, and nothing else. `program_files()` returns its files for a ConfigMap. Mounted at `/program/volume_copy`, with
 `/program` as the working directory, it is started with
 
-    python -m volume_copy --folder /volume --key FILE --state FOLDER receive [--port 8474] [--keep-in FOLDER]
+    python -m volume_copy --folder /volume --key FILE --state FOLDER receive [--port 8474] [--keep-in FOLDER] [--store FOLDER]
     python -m volume_copy --folder /volume --key FILE --state FOLDER serve --request FILE [--idle SECONDS]
-    python -m volume_copy --folder /volume --state FOLDER restore [--keep-in FOLDER]
+    python -m volume_copy --folder /volume --state FOLDER restore [--keep-in FOLDER] [--store FOLDER]
     python -m volume_copy --folder /volume unpatch BLOCKS FILE
 
 The key has at least 32 random bytes, the same on both sides. Each direction of each move should have a key of its own, so that a Pod that was left
@@ -22,10 +22,11 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `id` | A pass with this id is made once. If it is asked for again, its result is printed again. A changed request cancels a running pass |
 | `pass` | `early`: the app may run. `last`: it ends when both volumes are proved equal and synced |
 | `to` | `HOST:PORT` of the receiver |
-| `keep` | What is replaced or deleted is kept under this name (`kept.py`, `archive.py`), and `restore` can undo the copy while it is unfinished |
+| `keep` | What is replaced or deleted is kept under this name (`kept.py`, `places.py`), and `restore` can undo the copy while it is unfinished |
 | `discard` | Nothing is kept, and what this copy has kept so far is deleted |
 | `mark` | The last pass marks the volume with this text |
 | `expect` | A source without this mark is refused; if it is empty, one that lacks most of the data (`origin.py`) |
+| `witnesses` | From the result of the pass that has set the mark. They identify the volume if the mark was deleted |
 | `since_mark` | Files that neither side has changed or moved since the source was marked are not read: they were proved equal then |
 | `allow_empty` | A source that is empty, or is not the expected one, is copied all the same |
 | `seal` | After this last pass the receiver ends with status 0, and makes no other pass if it is started again |
@@ -45,7 +46,8 @@ would change the owners of all files. The sender (`serve`) never writes to its v
     {"id": "…", "error": "…", "reason": "no-room"}
 
 The phases with figures are `scan` and `send`; `rate` is in bytes a second. `sha256` covers all paths, metadata and contents, and is null unless the
-pass is the last. The line `done` can also have `kept`, `warnings` and `lost_acl`. The reasons are `no-room`, `no-room-to-keep`, `source-is-empty`,
+pass is the last. The line `done` can also have `warnings`, `lost_acl`, `witnesses` and the fields of `report.py`. Its `exposed_on_sender` and
+`exposed_on_receiver` name kept files that lie in the volumes. The reasons are `no-room`, `no-room-to-keep`, `kept-is-missing`, `source-is-empty`,
 `other-volume`, `still-written`, `unfinished-source`, `no-connection`, `sealed` and `failed`. The other commands print
 
     {"phase": "listen", "port": 8474, "unfinished": false}

@@ -12,6 +12,7 @@ import traceback
 from . import log
 from .connection import read_key
 from .errors import CopyError, explained
+from .places import Places
 from .receiver import Receiver
 from .request import RequestFile
 from .restore import restore
@@ -36,6 +37,7 @@ def _parser() -> argparse.ArgumentParser:
     undo = commands.add_parser("restore", help="undo an unfinished copy that keeps files")
     for command in (receiver, undo):
         command.add_argument("--keep-in", type=os.path.abspath, metavar="FOLDER", help="another place than the volume for what is kept")
+        command.add_argument("--store", type=os.path.abspath, metavar="FOLDER", help="a place that has only kept files of this volume")
     unpatch = commands.add_parser("unpatch", help="write saved blocks into a copy of the file from which they are")
     unpatch.add_argument("blocks", type=os.fsencode)
     unpatch.add_argument("file", type=os.fsencode)
@@ -51,9 +53,9 @@ def _run(arguments: argparse.Namespace) -> None:
     state = arguments.state or tempfile.mkdtemp()
     os.environ["SQLITE_TMPDIR"] = state
     if arguments.command == "restore":
-        log.write(phase="restored", kept=restore(state, arguments.keep_in))
+        log.write(phase="restored", **restore(state, Places(arguments.keep_in, arguments.store)))
     elif arguments.command == "receive":
-        Receiver(arguments.port, read_key(arguments.key), state, arguments.keep_in).serve()
+        Receiver(arguments.port, read_key(arguments.key), state, Places(arguments.keep_in, arguments.store)).serve()
     else:
         Sender(read_key(arguments.key), state, arguments.at_rest).serve(RequestFile(arguments.request), arguments.idle)
 

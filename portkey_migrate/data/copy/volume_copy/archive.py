@@ -1,4 +1,4 @@
-"""Leaves what a copy has kept as plain files, because apps such as Kafka and MariaDB take each folder of their volume for their own.
+"""Packs what a copy had to keep in the volume itself, because apps such as Kafka and MariaDB take each folder of their volume for their own.
 
 `KEPT-NAME.tar` has the paths and the small files. A large file costs no time or room: it becomes `KEPT-NAME.NUMBER`, to which the archive links.
 """
@@ -14,9 +14,12 @@ from typing import Any
 from . import disk
 from .kept import summary
 from .log import PassLog
-from .tree import KEEPING, KEPT, ROOT, SCRATCH, read_metadata
+from .places import has_room_for, move
+from .tree import KEEPING, KEPT, KEPT_BESIDE_DATABASES, ROOT, SCRATCH, read_metadata
+from .unfinished import is_marked
 
 _SMALL, _MOST = 1 << 20, 256 << 20  # bytes of one file in the archive, and of all: it is written in the downtime
+_MOST_NAMES = 20  # in one line of the log
 
 
 def pack(name: str, output: PassLog) -> dict[str, Any]:
@@ -38,6 +41,29 @@ def pack(name: str, output: PassLog) -> dict[str, Any]:
     disk.remove(SCRATCH.encode())
     os.utime(ROOT, ns=(root.st_atime_ns, root.st_mtime_ns))
     return figures
+
+
+def hand_over(name: str, store: str) -> bool:
+    """Moves an archive and its large files to the store, if that has room. A copy has one if an earlier release has begun it."""
+    if not name.endswith(".tar"):
+        return False
+    root = os.stat(ROOT)
+    files = [*glob.glob(f"{glob.escape(name.removesuffix('tar'))}[0-9]*"), name]  # the archive last, so that `pack` finds it after a kill
+    for file in files:
+        if not has_room_for(os.lstat(file), os.fsencode(store)):
+            break
+        move(os.fsencode(file), os.fsencode(f"{store}/{file}"))
+    os.utime(ROOT, ns=(root.st_atime_ns, root.st_mtime_ns))
+    return not os.path.lexists(name)
+
+
+def exposed() -> list[str]:
+    """The archives and folders that any copy has left in the volume, where the app can read them."""
+    patterns = (f"{KEPT}-*.tar", f"{KEPT}/*", f"{KEPT_BESIDE_DATABASES}/*", *([] if is_marked() else [f"{KEEPING}/*"]))
+    names: set[str] = set()
+    for pattern in patterns:
+        names.update(name.removesuffix("-blocks") for name in glob.iglob(pattern))
+    return sorted(names)[:_MOST_NAMES]
 
 
 def _write(stem: str, figures: dict[str, Any], root: os.stat_result) -> dict[str, Any]:

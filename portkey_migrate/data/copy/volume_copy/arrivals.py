@@ -19,7 +19,7 @@ from .connection import Channel
 from .direct import DirectFile
 from .index import ASSUMED, Index, Row, row_of
 from .plan import WANTED, Plan
-from .saved_blocks import STEP, SavedBlocks
+from .saved_blocks import SavedBlocks
 from .tree import HEADER, SECOND, WORK, describe, path_of
 
 _FILES = 256  # in one question
@@ -146,11 +146,10 @@ class Arrivals:
         replaced = [file.key for file, data in zip(files, contents, strict=True) if file.base and isinstance(data, bytes)]
         if replaced:
             _distrust(self._index, replaced)
+            self._changes.remove(replaced)
         rows = []
         for file, data in zip(files, contents, strict=True):
             if isinstance(data, bytes):
-                if file.base:
-                    self._changes.remove(file.key)
                 rows.append(self._create(file, data))
             elif data:
                 rows.append(self._changes.apply(file.key, file.meta, _checksum_of_base(file)))
@@ -312,13 +311,7 @@ class _LargeFile:
         return os.open(self._path, os.O_RDWR | os.O_NOFOLLOW)
 
     def _resize(self, file: int) -> None:
-        """An end that has to be kept is moved in steps, so that a full volume has room for it."""
-        size, wanted = os.fstat(file).st_size, self._wanted.size
         if self._saved is not None:
-            self._saved.save(file, [])
-            while size > wanted:
-                shorter = max(wanted, size - STEP * BLOCK)
-                self._saved.save(file, [(shorter, size - shorter)])
-                os.ftruncate(file, size := shorter)
-        if size != wanted:
-            os.ftruncate(file, wanted)
+            self._saved.shorten(file, self._wanted.size)
+        if os.fstat(file).st_size != self._wanted.size:
+            os.ftruncate(file, self._wanted.size)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import contextlib
 import os
 import secrets
+from collections.abc import Sequence
+from itertools import islice
 
 from . import disk
 from .errors import shown
@@ -15,6 +17,7 @@ from .plan import IS_FILE
 from .tree import FIFO, FOLDER, SYMLINK, Metadata, describe, path_of, set_metadata
 
 _ACL = "system.posix_acl_"
+_TOGETHER = 1000  # files that are removed
 
 
 class Changes:
@@ -26,8 +29,9 @@ class Changes:
     def before_contents(self) -> None:
         """What has to go goes first, so that a full volume has room for the rest."""
         rows = self._index.rows
-        for key, _ in rows("0", "surplus", f"kind != {FOLDER} AND NOT is_taken"):
-            self.remove(key)
+        surplus = (key for key, _ in rows("0", "surplus", f"kind != {FOLDER} AND NOT is_taken"))
+        while keys := list(islice(surplus, _TOGETHER)):
+            self.remove(keys)
         for key, base in rows("base", "theirs", "base != key AND (SELECT is_in_the_way FROM surplus WHERE surplus.key = base)"):
             aside = b".\0.portkey-migrate-" + secrets.token_hex(8).encode()  # after a crash it is surplus, and is found again
             self._rename(base, aside)
@@ -81,14 +85,17 @@ class Changes:
         self._note_links(row[-1])
         return row
 
-    def remove(self, key: bytes) -> None:
-        """Anything but a folder."""
-        self._note_links(self._index.value("SELECT inode FROM entries WHERE key = ?", key))
-        self._index.forget(key)
-        if self.kept is None:
-            os.unlink(path_of(key))
-        else:
-            self.kept.take(path_of(key))
+    def remove(self, keys: Sequence[bytes]) -> None:
+        """Anything but folders."""
+        if self.kept is not None:
+            self.kept.copy_ahead(keys)
+        for key in keys:
+            self._note_links(self._index.value("SELECT inode FROM entries WHERE key = ?", key))
+            self._index.forget(key)
+            if self.kept is None:
+                os.unlink(path_of(key))
+            else:
+                self.kept.take(path_of(key))
 
     def make_way(self, key: bytes) -> None:
         """A socket or a device is in no index, but can have the name."""

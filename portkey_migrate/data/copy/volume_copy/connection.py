@@ -25,7 +25,7 @@ from typing import Any
 
 from .errors import ConnectionLost, CopyError
 
-VERSION = 4  # of the messages
+VERSION = 5  # of the messages
 HANDSHAKE_SECONDS = 15.0
 #: Seconds without an answer of the other machine, after which a connection counts as broken. It is also the longest time for which one side may send
 #: while the other one does not read.

@@ -6,6 +6,7 @@ import contextlib
 import ctypes
 import errno
 import os
+import struct
 import sys
 from collections.abc import Iterator
 
@@ -19,6 +20,11 @@ WRITE_DIRECTLY = {0xEF53, XFS}
 #: Also ZFS, NFS and tmpfs: a file keeps the number of its inode when the volume is mounted again.
 KEEP_INODE_NUMBERS = {*RECORD_EACH_CHANGE, 0x2FC12FC1, 0x6969, 0x01021994}
 _PUNCH_HOLE_AND_KEEP_SIZE, _BEGIN_TO_WRITE = 3, 2
+#: AT_FDCWD, AT_SYMLINK_NOFOLLOW and STATX_BTIME, and where statx(2) answers with its mask and that time.
+_CURRENT_FOLDER = -100
+_NO_FOLLOW = 0x100
+_BIRTH = 0x800
+_MASK_AND_BIRTH = struct.Struct("=I76xqI")
 _PAGE = 4096
 _EMPTY_PAGE = bytes(_PAGE)
 _PIECE = 1 << 20
@@ -36,6 +42,15 @@ def opened(path: str | bytes, flags: int = os.O_RDONLY, mode: int = 0o600) -> It
 def file_system_type() -> int:
     answer = ctypes.create_string_buffer(512)
     return 0 if _LIBC.statfs(b".", answer) else int.from_bytes(answer.raw[: ctypes.sizeof(ctypes.c_long)], sys.byteorder)
+
+
+def birth_time(path: bytes) -> int | None:
+    """In nanoseconds. No program can set it. None if the file is gone, or if its file system does not tell."""
+    answer = ctypes.create_string_buffer(256)
+    if not hasattr(_LIBC, "statx") or _LIBC.statx(_CURRENT_FOLDER, path, _NO_FOLLOW, _BIRTH, answer):
+        return None
+    mask, seconds, nanoseconds = _MASK_AND_BIRTH.unpack_from(answer.raw)
+    return seconds * 10**9 + nanoseconds if mask & _BIRTH else None
 
 
 def free_bytes(folder: bytes = b".") -> int:
@@ -101,8 +116,8 @@ def next_data(file: int, offset: int) -> int:
         return max(os.fstat(file).st_size, offset)
 
 
-def copy_contents(source: bytes, destination: bytes) -> None:
-    """Into a new file, with the same holes. It is on the disk afterwards."""
+def copy_contents(source: bytes, destination: bytes, *, sync: bool = True) -> None:
+    """Into a new file, with the same holes. With `sync`, it is on the disk afterwards."""
     with opened(source) as old, opened(destination, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as new:
         size, offset = os.fstat(old).st_size, 0
         os.ftruncate(new, size)
@@ -110,7 +125,8 @@ def copy_contents(source: bytes, destination: bytes) -> None:
             end = os.lseek(old, offset, os.SEEK_HOLE)
             while offset < end:
                 offset += _copy_piece(old, new, min(end - offset, 64 * _PIECE), offset)
-        os.fsync(new)
+        if sync:
+            os.fsync(new)
 
 
 def _copy_piece(old: int, new: int, length: int, offset: int) -> int:

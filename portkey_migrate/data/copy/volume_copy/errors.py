@@ -8,6 +8,7 @@ import sqlite3
 from typing import Any
 
 NO_ROOM, NO_ROOM_TO_KEEP = "no-room", "no-room-to-keep"
+KEPT_IS_MISSING = "kept-is-missing"
 
 
 class CopyError(Exception):

@@ -1,7 +1,8 @@
 """Keeps what a copy replaces or deletes.
 
-A file is renamed into `KEEPING/NAME`, under its own path. Before a large file is changed in place, it is copied there, or, without room for that,
-its blocks are saved in `KEEPING/NAME-blocks` as they are replaced. Files that stay as they are, or only get another name, take no further room.
+A file is moved into a folder of another volume (`places.py`), under its own path. Without such a volume, that folder is `KEEPING/NAME`. Before a
+large file is changed in place, it is copied there, or, without room for that, its blocks are saved in `FOLDER-blocks` as they are replaced. Files
+that stay as they are, or only get another name, take no further room.
 
 The *originals* are the entries that the volume had before the first change. They are listed in the folder of the unfinished copy.
 """
@@ -9,24 +10,24 @@ The *originals* are the entries that the volume had before the first change. The
 from __future__ import annotations
 
 import contextlib
-import errno
 import json
 import os
 import secrets
 import shutil
 import sqlite3
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from . import disk, unfinished
-from .errors import CopyError
+from .errors import KEPT_IS_MISSING, CopyError
 from .index import DEVICE, INODE, Index
+from .places import INCOMPLETE, Places, copy, copy_together, has_room_for, move
 from .saved_blocks import SavedBlocks
-from .tree import KEEPING, KEPT, KEPT_BESIDE_DATABASES, ROOT, WORK, Metadata, key_of, path_of, read_metadata, set_metadata
+from .tree import KEEPING, KEPT, KEPT_BESIDE_DATABASES, ROOT, WORK, Metadata, key_of, path_of, set_metadata
 
 _ORIGINALS = f"{WORK}/originals"
-_ELSEWHERE = f"{WORK}/elsewhere"  # the name of the folder in the other place
+_ELSEWHERE = f"{WORK}/elsewhere"  # a line with the name of each folder in another volume
 _RESERVE = f"{WORK}/reserve"
 _LIST_OF_EARLIER_RELEASES = f"{WORK}/before"
 _SCHEMA = "CREATE TABLE {0}originals (key PRIMARY KEY, meta, first, inode) WITHOUT ROWID; CREATE TABLE {0}about (folder, by_inode);"
@@ -37,6 +38,18 @@ class Original(NamedTuple):
     key: bytes
     meta: bytes
     first: bytes | None
+
+
+def _names_elsewhere() -> list[str]:
+    if not os.path.exists(_ELSEWHERE):
+        return []
+    with open(_ELSEWHERE, encoding="utf-8") as file:
+        return file.read().splitlines()
+
+
+def _hold_reserve() -> None:
+    with open(_RESERVE, "wb") as file:
+        file.write(os.urandom(512 << 10))
 
 
 def release_reserve() -> None:
@@ -50,54 +63,62 @@ def can_follow_renames(index: Index) -> bool:
 
 
 class Kept:
-    def __init__(self, other_place: str | None) -> None:
+    def __init__(self, places: Places, *, is_given_up: bool = False) -> None:
         self._originals = sqlite3.connect(f"file:{_ORIGINALS}?immutable=1", uri=True)
         folder, self.by_inode = self._originals.execute("SELECT folder, by_inode FROM about").fetchone()
-        #: Where things may have been kept. The last one is where they are kept now.
+        #: Where things may have been kept. The first one is in the volume.
         self.folders = [os.fsencode(folder)]
         self.prefers_whole_files = False
-        if os.path.exists(_ELSEWHERE):
-            with open(_ELSEWHERE, encoding="utf-8") as file:
-                name = file.read()
-            if other_place is None or not os.path.isdir(f"{other_place}/{name}"):
+        for name in _names_elsewhere():
+            if found := places.find(name):
+                self.folders.append(found)
+            elif not is_given_up:
                 self.close()
-                raise CopyError(f"The unfinished copy keeps files in a folder {name} of another volume, which is not mounted")
-            self.folders.append(os.fsencode(f"{other_place}/{name}"))
+                raise CopyError(f"The unfinished copy keeps files in a folder {name} of another volume, which is not mounted", KEPT_IS_MISSING)
+        #: Where things are kept now.
+        self._current = next((found for found in self.folders if os.fsdecode(os.path.dirname(found)) == places.keep_in), self.folders[0])
+
+    @property
+    def is_elsewhere(self) -> bool:
+        return self._current != self.folders[0]
 
     def close(self) -> None:
         self._originals.close()
 
     @classmethod
-    def load(cls, state: str, other_place: str | None) -> Kept | None:
+    def load(cls, state: str, places: Places, *, is_given_up: bool = False) -> Kept | None:
         """That of an earlier pass of the same copy."""
         if os.path.exists(_LIST_OF_EARLIER_RELEASES) and not os.path.exists(_ORIGINALS):
             _convert(state)
-        return cls(other_place) if os.path.exists(_ORIGINALS) else None
+        return cls(places, is_given_up=is_given_up) if os.path.exists(_ORIGINALS) else None
 
     @classmethod
-    def begin(cls, name: str, index: Index, other_place: str | None) -> Kept:
+    def begin(cls, name: str, index: Index, places: Places) -> Kept:
         folder = f"{KEEPING}/{name}"
         while any(os.path.lexists(os.fsencode(folder) + ending) for ending in (b"", BLOCKS, ARRIVED)):  # of a copy that has ended
             folder += "-again"
         with _new_list(index.folder) as file:
-            disk.replace_text(_RESERVE, os.urandom(256 << 10).hex())
+            _hold_reserve()
             index.database.commit()
             index.execute("ATTACH ? AS list", (file,))
             index.database.executescript(_SCHEMA.format("list."))
             index.execute(f"INSERT INTO originals SELECT key, meta, first, {INODE} FROM entries")
             index.execute("INSERT INTO about VALUES (?, ?)", (folder, can_follow_renames(index)))
             index.database.executescript("CREATE INDEX list.inodes ON originals (inode) WHERE first ISNULL; DETACH list")
-        return cls(other_place)
+        return cls(places)
 
     def use(self, other_place: str) -> None:
-        if len(self.folders) == 1:
+        if not self.is_elsewhere:
             release_reserve()
             name = f"{os.path.basename(os.fsdecode(self.folders[0]))}-{secrets.token_hex(4)}"  # several volumes can share the place
             os.mkdir(f"{other_place}/{name}", 0o700)
             disk.sync_names(os.fsencode(other_place))
-            disk.replace_text(_ELSEWHERE, name)
+            disk.replace_text(_ELSEWHERE, "\n".join([*_names_elsewhere(), name]))
             disk.sync_names(WORK.encode())
-            self.folders.append(os.fsencode(f"{other_place}/{name}"))
+            self._current = os.fsencode(f"{other_place}/{name}")
+            self.folders.append(self._current)
+            with contextlib.suppress(OSError):  # the other place was added because the volume is full
+                _hold_reserve()
 
     def give_up(self) -> None:
         """Deletes what this copy has kept. It cannot be undone from now on."""
@@ -108,6 +129,11 @@ class Kept:
         self.close()
         for file in (_LIST_OF_EARLIER_RELEASES, _ORIGINALS, _RESERVE):
             disk.remove(file.encode())
+
+    def bytes_on_own_disk(self) -> int:
+        """The room that `give_up` frees for the volume."""
+        beside = [folder for folder in self.folders[1:] if os.stat(folder).st_dev == os.stat(ROOT).st_dev]
+        return int(summary([self.folders[0], *beside]).get("bytes", 0))
 
     def delete_folders(self) -> None:
         for folder in self.folders:
@@ -143,6 +169,22 @@ class Kept:
 
     # ---- keeping ----
 
+    def copy_ahead(self, keys: Iterable[bytes]) -> None:
+        """Before these files are taken. On its own, each would wait for the disk twice."""
+        if not self.is_elsewhere:
+            return
+        room = disk.free_bytes(self._current) // 2
+        files = []
+        for key in keys:
+            found = os.lstat(path_of(key))
+            is_plain = stat.S_ISREG(found.st_mode) and found.st_nlink == 1 and found.st_blocks * 512 < room
+            original = self.original(key, found.st_ino) if is_plain else None
+            if original is not None and original.key == key and not self.find(key, BLOCKS):
+                room -= found.st_blocks * 512
+                files.append((path_of(key), self.place(key)))
+        if len(files) > 1:
+            copy_together(files, self._current)
+
     def take(self, path: bytes) -> None:
         """Removes anything but a folder from the volume, and keeps it if it is an original."""
         found = os.lstat(path)
@@ -156,15 +198,39 @@ class Kept:
         if self.find(name.key) or is_still_in_place:  # a further name that the copy has made
             os.unlink(path)
             return
-        if name != original and len(self.folders) > 1 and _is_same(path_of(original.key), found) and self.find(original.key, BLOCKS):
+        if name != original and self.is_elsewhere and _is_same(path_of(original.key), found) and self.find(original.key, BLOCKS):
             os.unlink(path)  # a copy would have blocks that have arrived
             return
         destination = self.place(name.key)
+        if self.is_elsewhere and name == original:
+            self.empty_if_too_large(path, original, self._current)
         move(path, destination)
-        if (saved := self.find(name.key, BLOCKS)) and os.lstat(destination).st_nlink == 1:
-            SavedBlocks(saved).put_back(destination, consume=True)
-            set_metadata(destination, Metadata.unpack(name.meta))
+        self._make_whole(name)
+
+    def _make_whole(self, original: Original) -> None:
+        """Gives a kept file its saved blocks back."""
+        saved = self.find(original.key, BLOCKS)
+        if saved and (file := self.find(original.key)) and os.lstat(file).st_nlink == 1:
+            SavedBlocks(saved).put_back(file, consume=True)
+            set_metadata(file, Metadata.unpack(original.meta))
             os.unlink(saved)
+
+    def complete(self) -> None:
+        """Ends what a kill has interrupted in the other places."""
+        for folder in self.folders[1:]:
+            disk.remove(folder + INCOMPLETE)
+            for item in disk.below(folder + BLOCKS):
+                if item.is_file() and (original := self.listed(key_of(ROOT + item.path.removeprefix(folder + BLOCKS)))):
+                    self._make_whole(original)
+
+    def empty_if_too_large(self, path: bytes, original: Original, destination: bytes) -> None:
+        """Turns a file into saved blocks before it changes to another mount of a disk that has no room for it twice."""
+        found = os.lstat(path)
+        is_plain = stat.S_ISREG(found.st_mode) and found.st_nlink == 1
+        if is_plain and found.st_dev == os.stat(destination).st_dev and not has_room_for(found, destination):
+            saved = self.find(original.key, BLOCKS) or self.place(original.key, BLOCKS)
+            with disk.opened(path, os.O_RDWR) as file:
+                SavedBlocks(saved, Metadata.unpack(original.meta).size).shorten(file, 0)
 
     def before_change(self, path: bytes, found: os.stat_result) -> SavedBlocks | None:
         """Called before a file is changed in place. Returns where its blocks have to be saved, if they have to."""
@@ -172,19 +238,19 @@ class Kept:
         if original is None:
             return None
         saved, metadata = self.find(original.key, BLOCKS), Metadata.unpack(original.meta)
-        if saved is not None and not saved.startswith(self.folders[-1]):  # the other place was added because the volume is full
+        if saved is not None and not saved.startswith(self._current):  # the place was changed, perhaps because the earlier one is full
             move(saved, saved := self.place(original.key, BLOCKS))
-        if saved is None and self.prefers_whole_files and 2 * found.st_blocks * 512 < disk.free_bytes(self.existing_folder()):
+        if saved is None and self.prefers_whole_files and has_room_for(found, self.existing_folder()):
             copy(path, self.place(original.key), metadata)
             return None
         return SavedBlocks(saved or self.place(original.key, BLOCKS), metadata.size)
 
     def existing_folder(self) -> bytes:
-        return self.folders[-1] if len(self.folders) > 1 else ROOT
+        return self._current if self.is_elsewhere else ROOT
 
-    def place(self, key: bytes, ending: bytes = b"") -> bytes:
+    def place(self, key: bytes, ending: bytes = b"", *, in_volume: bool = False) -> bytes:
         """Where something is kept. Each new folder gets the owner and mode of its original, or of the volume: some programs read all folders."""
-        top = self.folders[-1] + ending
+        top = (self.folders[0] if in_volume else self._current) + ending
         parent = key.partition(b"\0")[0]
         if not os.path.isdir(top + parent[1:]):
             names = parent.split(b"/")
@@ -206,32 +272,6 @@ def _is_same(path: bytes, found: os.stat_result) -> bool:
     """Not through a symlink: one can have taken the place of a folder that was renamed."""
     folder = os.path.dirname(path)
     return os.path.lexists(path) and os.path.samestat(os.lstat(path), found) and os.path.realpath(folder) == os.path.abspath(folder)
-
-
-def copy(source: bytes, destination: bytes, metadata: Metadata) -> None:
-    """The destination gets its name when it is complete and on the disk."""
-    folder = os.path.dirname(destination)
-    incomplete = folder + b"/.portkey-migrate-incomplete"
-    disk.remove(incomplete)
-    if metadata.link:
-        os.symlink(metadata.link, incomplete)
-    elif stat.S_ISFIFO(metadata.mode):
-        os.mkfifo(incomplete)
-    else:
-        disk.copy_contents(source, incomplete)
-    set_metadata(incomplete, metadata)
-    os.rename(incomplete, destination)
-    disk.sync_names(folder)
-
-
-def move(source: bytes, destination: bytes) -> None:
-    try:
-        os.rename(source, destination)
-    except OSError as error:
-        if error.errno != errno.EXDEV:
-            raise
-        copy(source, destination, read_metadata(source))
-        os.unlink(source)
 
 
 def summary(folders: list[bytes]) -> dict[str, Any]:

@@ -2,11 +2,15 @@
 
 The first line of the file `FILLED` is the mark. The second has the times of the proof by the clocks of both machines, and each further one is a
 *place*: a checksum of the name and the inode of a folder. A folder that is renamed keeps the ctimes of its files, so only its place shows that.
+
+Users can see the mark, and delete it. So the move also records *witnesses*: the inodes and birth times of its largest files. Neither a new volume
+nor a restored backup has one of them.
 """
 
 from __future__ import annotations
 
 import errno
+import json
 import os
 import time
 from collections.abc import Iterator
@@ -15,13 +19,15 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
+from . import disk
 from .errors import CopyError
 from .index import INODE, Index
-from .plan import Plan
-from .tree import FILLED, FOLDER, ROOT
+from .plan import IS_FILE, Plan
+from .tree import FILLED, FOLDER, ROOT, path_of
 
 _CLOCK_OF_FILES = 5  # CLOCK_REALTIME_COARSE. The exact clock can be ahead of the ctime that a later change gets
 _LONGEST_LINE = 1000
+_WITNESSES = 8
 
 
 class Proof(NamedTuple):
@@ -88,12 +94,33 @@ def moved_folders(index: Index) -> Iterator[bytes]:
     return (key for key, place in _places(index) if not index.value("SELECT 1 FROM places WHERE place = ?", place))
 
 
-def refuse_other_volume(expected: str, found: str, plan: Plan) -> None:
-    """`expected` is "" for a volume that got no mark. It is refused if more than half of the bytes would go."""
+def choose_witnesses(index: Index) -> str:
+    largest = index.execute(f"SELECT key, {INODE} FROM entries WHERE {IS_FILE} ORDER BY size DESC LIMIT {_WITNESSES}")
+    return json.dumps({inode.hex(): born for key, inode in largest if (born := disk.birth_time(path_of(key)))})
+
+
+def has_witness(witnesses: str, index: Index) -> bool:
+    """Whether one of these files is still there, with any name and any contents."""
+    for inode, born in json.loads(witnesses or "{}").items():
+        key = index.value(f"SELECT key FROM entries WHERE {INODE} = ?", bytes.fromhex(inode))
+        if key and disk.birth_time(path_of(key)) == born:
+            return True
+    return False
+
+
+def refuse_other_volume(expected: str, found: str, plan: Plan, state: str, *, has_witness: bool) -> None:
+    """`expected` is "" for a volume that got no mark. It is refused if more than half of the bytes would go.
+
+    So is a volume that has lost its mark, if it has a witness or if the copy only adds files. Any other one without its mark is always refused.
+    """
     if expected and found == expected:
         return
     deleted, files, lost, total = plan.losses()
-    if files and (expected or 2 * lost > total):
-        reason = f"its file {FILLED} is {'of another move' if found else 'missing'}" if expected else "most of its data is missing"
+    accepted = Path(state, "accepted-without-mark")  # the app goes on writing, and the last pass is no time for new doubts
+    if not found and (has_witness or not (deleted or sum(1 for _ in plan.changed_files()))):
+        accepted.touch()
+    lacks_mark = expected and (found or not accepted.exists())
+    if files and (lacks_mark or 2 * lost > total):
+        reason = f"its file {FILLED} is {'of another move' if found else 'missing'}" if lacks_mark else "most of its data is missing"
         what = f"This is not the volume that the move has filled: {reason}"
         raise CopyError(f"{what}. A copy would delete {deleted} of {files} files, and {lost:,} of {total:,} bytes", "other-volume")

@@ -13,16 +13,18 @@ from . import disk, log, restore, unfinished
 from .connection import VERSION, Channel, Server
 from .errors import ConnectionLost, CopyError, explained
 from .index import Index
+from .places import Places
 from .request import Request, Results
 from .session import Session
 from .tree import ROOT, Times
 
 
 class Receiver:
-    def __init__(self, port: int, key: bytes, state: str, other_place: str | None) -> None:
+    def __init__(self, port: int, key: bytes, state: str, places: Places) -> None:
         os.umask(0)
         self._server = Server(port, key, state)
-        self._state, self._other_place = state, other_place
+        self._state = state
+        self._places = places
         self._channels: queue.Queue[Channel] = queue.Queue()
         self._admitted: list[Channel] = []
         self._lock = threading.Lock()
@@ -87,9 +89,9 @@ class Receiver:
         if os.path.exists(self._seal):
             raise CopyError("The copy to this volume is complete, and an app may use it. This receiver changes it no more", "sealed")
         if restore.is_interrupted():
-            restore.restore(self._state, self._other_place)
+            restore.restore(self._state, self._places)
         self._index = index = self._index or Index(self._state, "receiver", Times.of_volume())
-        with contextlib.closing(Session(channel, index, request, hello["found"], self._other_place)) as session:
+        with contextlib.closing(Session(channel, index, request, hello["found"], self._places)) as session:
             try:
                 result = session.run(self._root)
             except (OSError, sqlite3.Error) as error:

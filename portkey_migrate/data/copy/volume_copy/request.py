@@ -25,6 +25,7 @@ class Request(NamedTuple):
     discard: bool = False
     mark: str = ""
     expect: str | None = None
+    witnesses: str = ""
     since_mark: bool = False
     allow_empty: bool = False
     seal: bool = False

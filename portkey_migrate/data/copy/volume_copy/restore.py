@@ -8,12 +8,13 @@ import stat
 from itertools import chain, islice
 from typing import Any
 
-from . import archive, disk, unfinished
+from . import disk, report, unfinished
 from .blocks import BLOCK
 from .errors import CopyError, shown
 from .index import INODE, Index
-from .kept import ARRIVED, BLOCKS, Kept, Original, move, release_reserve, summary
+from .kept import ARRIVED, BLOCKS, Kept, Original, release_reserve
 from .log import PassLog
+from .places import Places, has_room_for, move
 from .saved_blocks import SavedBlocks
 from .tree import FOLDER, ROOT, WORK, Metadata, Times, path_of, read_metadata, set_metadata
 
@@ -25,16 +26,16 @@ def is_interrupted() -> bool:
     return os.path.exists(_RETURNING)
 
 
-def restore(state: str, other_place: str | None) -> dict[str, Any]:
-    """Returns the `summary` of the files that had arrived. They are kept, because they may be their last copy."""
+def restore(state: str, places: Places) -> dict[str, Any]:
+    """Returns the `report` of the files that had arrived. They are kept, because they may be their last copy."""
     # If its first pass kept nothing, it does not matter what later ones have kept.
     if unfinished.is_marked() and os.listdir(WORK) and not os.path.lexists(unfinished.UNTOUCHED):
         raise CopyError(f"The unfinished copy has not kept the earlier files. To use the volume as it is, delete its folder {WORK}")
     release_reserve()
-    kept = Kept.load(state, other_place)
+    kept = Kept.load(state, places)
     if kept is None:
         unfinished.clear(None)  # also what is left of the mark after a crash
-        return archive.pack("arrived", PassLog())
+        return report.of_kept_files("arrived", [], places, PassLog())
     with contextlib.closing(kept):
         if not is_interrupted():
             _remove_arrivals(kept, Index(state, "restore", Times()))
@@ -52,8 +53,8 @@ def restore(state: str, other_place: str | None) -> dict[str, Any]:
     unfinished.clear(root)
     kept.delete_folders()
     os.utime(ROOT, ns=(root.mtime, root.mtime))
-    packed = archive.pack(os.fsdecode(os.path.basename(kept.folders[0]) + ARRIVED), PassLog())
-    return summary([folder + ARRIVED for folder in kept.folders]) or packed
+    arrived = [folder + ARRIVED for folder in kept.folders]
+    return report.of_kept_files(os.fsdecode(os.path.basename(arrived[0])), arrived, places, PassLog())
 
 
 def _remove_arrivals(kept: Kept, index: Index) -> None:
@@ -71,10 +72,12 @@ def _remove_arrivals(kept: Kept, index: Index) -> None:
 
 
 def _keep_arrival(kept: Kept, key: bytes) -> None:
+    """In the volume, the file needs no further room. So a full place does not keep the app from starting."""
+    in_volume = not has_room_for(os.lstat(path_of(key)), kept.existing_folder())
     try:
-        move(path_of(key), kept.place(key, ARRIVED))
+        move(path_of(key), kept.place(key, ARRIVED, in_volume=in_volume))
     except (FileExistsError, IsADirectoryError, NotADirectoryError):  # an earlier copy of the same move has left another kind there
-        move(path_of(key), kept.place(b".\0" + os.urandom(8).hex().encode(), ARRIVED))
+        move(path_of(key), kept.place(b".\0" + os.urandom(8).hex().encode(), ARRIVED, in_volume=in_volume))
 
 
 def _bring_back(kept: Kept, original: Original) -> None:
@@ -96,6 +99,8 @@ def _return_file(kept: Kept, original: Original) -> None:
     if source is None and not os.path.lexists(path):
         raise CopyError(f"{shown(path)} is neither in its place nor in {shown(kept.folders[-1])}")
     if source is not None and not os.path.lexists(path):
+        if not source.startswith(kept.folders[0]):
+            kept.empty_if_too_large(source, original, ROOT)
         move(source, path)
 
 

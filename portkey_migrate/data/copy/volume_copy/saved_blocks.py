@@ -100,6 +100,15 @@ class SavedBlocks:
         if is_new:
             disk.sync_names(os.path.dirname(self._path))
 
+    def shorten(self, file: int, wanted: int) -> None:
+        """Moves what `file` has beyond this size here. It works in steps, so that a full volume has room for it."""
+        self.save(file, [])
+        size = os.fstat(file).st_size
+        while size > wanted:
+            shorter = max(wanted, size - STEP * BLOCK)
+            self.save(file, [(shorter, size - shorter)])
+            os.ftruncate(file, size := shorter)
+
     def runs(self) -> Iterator[tuple[int, int]]:
         return ((number * BLOCK, BLOCK) for number, is_saved in enumerate(self._is_saved) if is_saved)
 

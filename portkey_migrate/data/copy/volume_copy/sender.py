@@ -11,7 +11,7 @@ from hashlib import sha256
 from itertools import islice
 from typing import Any
 
-from . import disk, log, origin, ranges
+from . import archive, disk, log, origin, ranges
 from .connection import VERSION, Channel, connect
 from .departures import Departures
 from .errors import Cancelled, ConnectionLost, CopyError, explained, shown
@@ -138,7 +138,7 @@ class _Pass:
         self._assume_checksums(records_changes=bool(settled_before))
         scan_seconds = time.monotonic() - began
         entries, size = index.execute("SELECT count(*), sum(iif(first ISNULL, size, 0)) FROM entries").fetchone()
-        result = {"entries": entries, "bytes": size, "sha256": None, "scan_seconds": round(scan_seconds, 3)}
+        result = {"entries": entries, "bytes": size, "sha256": None, "scan_seconds": round(scan_seconds, 3), "exposed_on_sender": archive.exposed()}
         self._channel.receive()  # the other side has scanned its volume, so that it reads at once
         if self._request.throwaway is not None and size > self._request.throwaway:
             return result
@@ -155,7 +155,7 @@ class _Pass:
             result.setdefault("room", answer["room"])
             if not is_last:
                 self._compare(entries)  # both sides store the checksums, so that the last pass need not compute them
-                return {**result, **answer.get("losses", {})}
+                return {**result, **answer.get("losses", {}), "exposed_on_receiver": answer["exposed"]}
             if self._departures.changed:
                 self._refuse_writer(index.value(f"SELECT key FROM entries WHERE {_UNKNOWN}"))
         raise CopyError(f"The volumes still differ after {_ROUNDS} rounds, for example in {answer['example']}")
@@ -187,7 +187,8 @@ class _Pass:
     def _compare(self, entries: int) -> tuple[str, list[tuple[bytes, bytes]]]:
         """Returns the checksum of the whole volume, and the ranges of keys in which the two sides differ."""
         root = self._index.value("SELECT meta FROM entries WHERE key = ?", ROOT)
-        self._channel.send(root=root, entries=entries, **self._times)
+        has_witness = not origin.read_mark() and origin.has_witness(self._request.witnesses, self._index)
+        self._channel.send(root=root, entries=entries, has_witness=has_witness, **self._times)
         whole, own = sha256(root), ranges.of_sender(self._index)
         while part := list(islice(own, _RANGES)):
             self._channel.send(ranges=part)

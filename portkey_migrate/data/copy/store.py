@@ -1,0 +1,117 @@
+"""The store of a volume: a claim beside it that gets what copies replace or delete. No app mounts it (docs/decisions/0075).
+
+The first copy that keeps files creates it, and later ones use it again. No recipe names it, so the stored recipes of earlier releases get one too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from portkey_migrate.apps.storage.helper_pods import OWNERS
+from portkey_migrate.apps.storage.nfs import share_of
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
+from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.model import Fields, Ref, flatten, value_at
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
+from portkey_migrate.systems.kube.claims import refusal_of_claim
+
+if TYPE_CHECKING:
+    from portkey_migrate.systems.kube.api import Kube
+
+CLAIM = "PersistentVolumeClaim"
+#: What a pass asks for: it fails without a store, it does without one if it has to, or it only mounts one that exists.
+REQUIRED, PREFERRED, IF_IT_EXISTS = "required", "preferred", "if-it-exists"
+#: The `reason` of the refusal of a pass that requires a store.
+NO_STORE = "NoStore"
+
+
+def store_of(claim: Ref) -> Ref:
+    return Ref(claim.system, CLAIM, claim.namespace, f"pm-kept-{claim.name}")
+
+
+@dataclass(frozen=True)
+class Store:
+    """Reads what a cluster says about one store. `copies.py` creates and deletes it."""
+
+    kube: Kube
+    claim: Ref  # of the app
+    folders_of_app: Collection[str] = ()
+
+    @property
+    def ref(self) -> Ref:
+        return store_of(self.claim)
+
+    def exists(self) -> bool:
+        return self.kube.read(self.ref).object is not None
+
+    def has_volume(self) -> bool:
+        return bool(value_at(self.kube.read(self.ref).object, "spec.volumeName"))
+
+    def flaw(self) -> str:
+        """Why the claim that exists is no place for kept files, or ""."""
+        seen = self.kube.read(self.ref)
+        if seen.object is None:
+            return ""
+        if seen.deleting:
+            return f"claim {self.ref.name} is being deleted"
+        if not value_at(seen.object, MADE_BY_FIELD):
+            return f"claim {self.ref.name} exists, and `migrate` has not created it"
+        volume = value_at(seen.object, "spec.volumeName")
+        own = _folder_of(self.kube.read(Ref(self.claim.system, "PersistentVolume", "", volume)).object) if volume else ""
+        for folder in self.folders_of_app:
+            if own.startswith(folder) and own != folder:
+                return f"the volume of claim {self.ref.name} lies in {folder}, which the app mounts"
+        return ""
+
+    def obstacle(self) -> str:
+        """Why there can be no store, as far as the cluster tells without a change, or ""."""
+        if self.exists():
+            return self.flaw()
+        try:
+            return refusal_of_claim(self.kube, self.ref, self._spec())
+        except SendRefused as refusal:
+            return refusal.message
+
+    def content(self) -> Fields:
+        """The fields of a new store. On Talos it ends with the app's volume, which a rollback to `planned` deletes."""
+        fields = dict(flatten(self._spec(), "spec"))
+        volume = value_at(self.kube.read(self.claim).object, "spec.volumeName") if self.claim.system == "target" else None
+        if volume and (uid := self.kube.read(Ref("target", "PersistentVolume", "", volume)).uid):
+            fields[OWNERS] = [{"apiVersion": "v1", "kind": "PersistentVolume", "name": volume, "uid": uid}]
+        return fields
+
+    def _spec(self) -> dict[str, Any]:
+        """A store has the size of the app's claim, because a copy can replace all of it."""
+        claim = self.kube.read(self.claim).object
+        classes = {found["metadata"]["name"]: found for found in self.kube.list("StorageClass")[0]}
+        volumes = (found["spec"] for found in self.kube.list("PersistentVolume")[0])
+        waiting = {spec.get("storageClassName") for spec in volumes if not spec.get("claimRef")}  # the store would get somebody's volume
+        for name in (value_at(claim, "spec.storageClassName"), *(name for name, found in classes.items() if is_default_class(found))):
+            if name in classes and name not in waiting and creates_new_volumes(classes[name]):
+                size = value_at(claim, "spec.resources.requests.storage")
+                return {"storageClassName": name, "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+        raise SendRefused(0, NO_STORE, f"neither the StorageClass of claim {self.claim.name} nor a default one is certain to create a new volume")
+
+
+def folders_of_app(context: Context, side: str) -> list[str]:
+    """The folders of nodes and file servers that the app mounts. A provisioner can create its volumes in one of them."""
+    inventory = inventory_of(context)
+    volumes = []
+    for member in inventory.members:
+        volumes += pod_spec(member.kind, context.get(member.ref(side)).object).get("volumes") or ()
+    for volume in inventory.volumes:
+        if name := value_at(context.get(Ref(side, CLAIM, volume.namespace, volume.claim)).object, "spec.volumeName"):
+            volumes.append(context.get(Ref(side, "PersistentVolume", "", name)).object)
+    return sorted(set(filter(None, map(_folder_of, volumes))))
+
+
+def _folder_of(volume: Mapping[str, Any] | None) -> str:
+    """The folder of a PersistentVolume or of a volume of a Pod, with a slash at its end; "" if it has none."""
+    paths = (value_at(volume, path) for path in ("hostPath.path", "spec.hostPath.path", "spec.local.path"))
+    folder = next(filter(None, paths), "") or share_of(volume or {})
+    return f"{folder.rstrip('/')}/" if folder else ""

@@ -1,0 +1,185 @@
+"""The claim for kept files: when a copy has one, what happens without it, and what the operator is told."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import tarfile
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.commands.report.status.app_facts import exposed_files
+from portkey_migrate.commands.session.finish import _exposed_files
+from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.model import Observation, Ref
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, ok
+from portkey_migrate.data.copy.copies import HELPERS, Pass
+from portkey_migrate.data.copy.copy_pods import _replacement_by_hand
+from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.data.copy.store import CLAIM, NO_STORE
+from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.moves.finish.discovery import kept_files
+from portkey_migrate.moves.rollback.copies_back import copy_back, exposures, keeping_in_volumes
+from portkey_migrate.moves.stored_items import to_data
+from tests.data.copy.test_copies import BACK, DONE, FORWARD, TIMED, Home
+from tests.data.volume_copy.volumes import write
+from tests.support.cluster_with_pods import APP, KEY
+
+EARLY = CopyVolume(APP, APP, "target", "again")
+STORE = Ref("source", CLAIM, APP, "pm-kept-notes")
+ARCHIVE = ".portkey-migrate-kept-pm-1a2b-2.tar"
+
+
+@pytest.fixture
+def home():
+    home = Home()
+    home.clusters["source"].put(CLAIM, APP, spec={"volumeName": "own", "resources": {"requests": {"storage": "3Gi"}}})
+    put_volume(home.clusters["source"], "own", "/srv/notes")
+    return home
+
+
+def put_volume(k3s, name, folder, **spec):
+    k3s.objects[Ref("source", "PersistentVolume", "", name)] = (
+        {"spec": {"claimRef": {"name": name}, "hostPath": {"path": folder}, **spec}},
+        "1",
+        name,
+    )
+
+
+def put_store(k3s, folder="/srv/notes-kept"):
+    k3s.put(CLAIM, STORE.name, metadata={"annotations": {MADE_BY: KEY}}, spec={"volumeName": "store"})
+    put_volume(k3s, "store", folder)
+
+
+def options(home):
+    arguments = home.pod("source")["spec"]["containers"][0]["args"]
+    return " ".join(arguments[arguments.index("receive") + 1 :])
+
+
+def with_full_quota(k3s):
+    k3s.refusal = lambda change: SendRefused(403, "Forbidden", "exceeded quota: claims") if change.ref.kind == CLAIM else None
+
+
+def with_silent_provisioner(k3s):
+    run = k3s.run
+    k3s.run = lambda: None if STORE in k3s.objects else run()
+
+
+#: By what the operator is told.
+OBSTACLES = {
+    "exceeded quota": with_full_quota,
+    "has not created it": lambda k3s: k3s.put(CLAIM, STORE.name, spec={"volumeName": "theirs"}),
+    "lies in /srv/notes/": lambda k3s: put_store(k3s, "/srv/notes/volumes/store"),
+    "neither the StorageClass": lambda k3s: k3s.put("StorageClass", "local-path", provisioner="kubernetes.io/no-provisioner"),
+    "certain to create": lambda k3s: put_volume(k3s, "theirs", "/mnt", claimRef=None, storageClassName="local-path"),
+}
+
+
+def test_copy_back_gets_a_claim_as_large_as_that_of_the_app(home):
+    home.start(EARLY)
+    change = home.start(BACK)
+    assert home.clusters["source"].read(STORE).object["spec"]["resources"] == {"requests": {"storage": "3Gi"}}
+    assert options(home) == "--store /store --keep-in /store"
+    home.answer("target", **DONE, kept={"folder": "/store", "files": 2, "bytes": 0})
+    result = home.verify(BACK, change)
+    assert result.values[LEFTOVER_TEXT].endswith("is kept in claim notes/pm-kept-notes on K3s (2 files, 0.0 MiB in all)")
+    assert result.fix == "kubectl --context source -n notes delete pvc pm-kept-notes"
+
+
+@pytest.mark.parametrize("why", OBSTACLES)
+def test_questions_of_the_move_and_of_the_rollback_say_that_the_app_will_see_the_files(home, why):
+    OBSTACLES[why](home.clusters["source"])
+    rows = [NewRow(EARLY.name, to_data(EARLY))]
+    said = exposures(rows, home.context())
+    assert "the app will see" in said[APP]
+    assert why in said[APP]
+    home.start(copy_back(keeping_in_volumes(rows, said)[0]))
+    assert options(home) == ""
+
+    home.copies.send(Pass(APP, APP, "target", "last").removal(HELPERS), Observation(None), "4.1#1")
+    change = home.start(TIMED)
+    home.answer(**DONE)
+    assert home.verify(TIMED, change).values[FOR_THE_QUESTION] == said[APP]
+
+
+def test_named_claim_that_the_app_mounts_is_no_protection(home):
+    home.app = replace(home.app, keep_replaced_in=APP)
+    assert "which `keep-replaced-in` names" in BACK.kept_files(home.context()).why_exposed()
+
+
+@pytest.mark.parametrize(("why", "cause"), [*OBSTACLES.items(), ("no Pod can use claim", with_silent_provisioner)])
+def test_unannounced_lack_of_a_claim_stops_a_rollback_only_while_the_app_runs(home, why, cause):
+    cause(home.clusters["source"])
+    before = home.clusters["source"].read(STORE).object
+    with pytest.raises(SendRefused, match=why) as refusal:
+        home.start(EARLY)
+    assert (refusal.value.reason, home.helpers("source")) == (NO_STORE, [])
+
+    change = home.start(BACK)
+    home.answer("target", **DONE, kept={"folder": ARCHIVE, "files": 2, "bytes": 0})
+    said = home.verify(BACK, change).values[LEFTOVER_TEXT]
+    assert "the app can read these files" in said
+    assert why in said
+    assert home.clusters["source"].read(STORE).object == before
+
+
+def test_receiver_without_a_store_is_replaced(home):
+    """As one that an earlier release has started."""
+    home.start(replace(EARLY, keeps_in_volume=True))
+    home.start(BACK)
+    assert options(home) == "--store /store --keep-in /store"
+
+
+@pytest.mark.parametrize("waiver", ["keeps_in_volume", "overwrites"])
+def test_copy_with_a_waiver_still_finds_what_is_in_the_store(home, waiver):
+    put_store(home.clusters["source"])
+    home.start(replace(EARLY, **{waiver: True}))
+    assert options(home) == "--store /store"
+
+
+@pytest.mark.parametrize(("phase", "is_empty", "stays"), [("Succeeded", True, False), ("Succeeded", False, True), ("Running", True, True)])
+def test_store_is_deleted_only_if_its_writer_has_left_it_empty(home, phase, is_empty, stays):
+    k3s = home.clusters["source"]
+    put_store(k3s)
+    home.start(BACK)
+    home.pod("source")["status"]["phase"] = phase
+    k3s.log = [json.dumps({"store_is_empty": is_empty})]
+    home.copies.send(Pass(APP, APP, "target", "last").removal(HELPERS), Observation(None), "3.2#1")
+    assert (STORE in k3s.objects) == stays
+
+
+def test_archive_of_an_earlier_release_is_named_until_a_copy_finds_it_gone(home):
+    rows = [SimpleNamespace(item=to_data(BACK), result=ok(**{LEFTOVER: ARCHIVE}))]
+    snapshot = SimpleNamespace(finish=None, past={"app/notes": SimpleNamespace(rows=rows)})
+    context = home.context()
+    context.migration = SimpleNamespace(sent_rows=lambda: rows)
+    change = home.start(TIMED)
+    home.answer(**DONE, exposed_on_sender=[ARCHIVE], exposed_on_receiver=[])
+    said = [*exposed_files(snapshot), home.verify(TIMED, change).values[FOR_THE_QUESTION], *_exposed_files([], context)]
+    assert [".portkey-migrate-kept-pm-1a2b-2.* in claim notes/notes on K3s" in text for text in said] == [True] * 3
+
+    change = home.start(FORWARD)
+    home.answer(**DONE, exposed_on_sender=[], exposed_on_receiver=[])
+    rows.append(SimpleNamespace(item=to_data(FORWARD), result=home.verify(FORWARD, change)))
+    assert [*exposed_files(snapshot), *_exposed_files([], context), *kept_files(context)] == []
+
+
+@pytest.mark.world("subprocess")
+@pytest.mark.parametrize("is_cut_off", [False, True])
+def test_runbook_replaces_files_only_when_this_computer_has_them(tmp_path, is_cut_off):
+    volume = tmp_path / "k3s"
+    for name in ("old", ARCHIVE):
+        write(volume / name, "x")
+    with tarfile.open(tmp_path / "arrived", "w") as archive:
+        archive.add(write(tmp_path / "new", "y"), "new")
+    in_pod = f'in_pod() {{ "$@" | head -c {512 if is_cut_off else 1 << 20}; }}; '
+    script = _replacement_by_hand(APP, "in_pod").replace("/volume", "k3s").replace("/tmp/archive", "arrived")  # noqa: S108 - in the Pod
+
+    status = subprocess.run(["sh", "-ec", in_pod + script], cwd=tmp_path, check=False).returncode
+
+    (saved,) = tmp_path.glob("notes-replaced-*.tar")
+    assert (status, sorted(path.name for path in volume.iterdir())) == ((1, [ARCHIVE, "old"]) if is_cut_off else (0, [ARCHIVE, "new"]))
+    assert (saved.stat().st_mode & 0o777, b"./old" in saved.read_bytes()) == (0o600, not is_cut_off)

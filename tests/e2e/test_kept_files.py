@@ -2,6 +2,8 @@
 
 import json
 import re
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -28,6 +30,14 @@ def seen_by_app(cluster):
     return cluster.kubectl("--namespace=fetcher", "exec", "deployment/fetcher", "--container=worker", "--", "ls", "-A", "/data").split()
 
 
+def fetched_as_in_the_manual(case, folder):
+    manual = (Path(__file__).parents[2] / "docs/trouble/rollback.md").read_text()
+    script = "".join(re.findall(r"(?s)```sh\n(.*?)```", manual.partition("\n## Kept files")[2])[:2])
+    script = re.sub("NAMESPACE|CLAIM", "fetcher", script).replace("--context K3S", f"--kubeconfig {case.source.kubeconfig}")
+    subprocess.run(["sh", "-ec", script], cwd=folder, env=case.environment, check=True)
+    return folder / "kept"
+
+
 @pytest.fixture
 def fetcher(case):
     case.deploy("fetcher.yaml")
@@ -35,7 +45,7 @@ def fetcher(case):
     return case
 
 
-def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark(fetcher):
+def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark(fetcher, tmp_path):
     _, on_talos = move_and_change_password(fetcher)
     (on_talos / ".portkey-migrate-filled").unlink()
 
@@ -49,7 +59,7 @@ def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark
     assert fetcher.faults() == []
     fetcher.site.set_address("fetcher.home.arpa", fetcher.target.machine.address)
     assert STORE in fetcher.migrate(f"finish {TYPED}")
-    assert [file.read_text() for file in fetcher.source.volume_folder("fetcher", STORE).glob("*/config")] == ["old password"]
+    assert [file.read_text() for file in fetched_as_in_the_manual(fetcher, tmp_path).glob("*/config")] == ["old password"]
 
 
 def test_rollback_that_a_quota_denies_a_claim_says_that_the_app_will_see_the_files(fetcher):

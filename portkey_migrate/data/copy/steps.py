@@ -272,7 +272,11 @@ class CopyVolume(_OfPass):
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
             text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
-        values |= self._exposure(status, context)
+        seen = self._exposed_files(line)
+        values |= {kept_files.EXPOSED: seen} if seen else {}
+        if self.copy == TIMED and not self.copies_back:
+            warnings += self._warnings_of_exposed_files(seen, context)
+            values |= self._forecast(status, context)
         fix = ""
         if line.get("kept"):  # a rollback names it at its end
             where, fix = self._where_kept(status, context)
@@ -282,24 +286,28 @@ class CopyVolume(_OfPass):
             text = text if self.copies_back else where
         return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings])).changed(fix=Fix(to_copy=fix))
 
-    def _exposure(self, status: Mapping[str, Any], context: Context) -> dict[str, Any]:
-        """The values of a result about kept files that the app can read. The question of a move names those, and those that are to come."""
+    def _exposed_files(self, line: Mapping[str, Any]) -> dict[str, list[str]]:
+        """By side, the kept files that the program has seen in the volume."""
         fields = {self.sender: "exposed_on_sender", self._pass.sides()[0]: "exposed_on_receiver"}
-        seen = {side: status["line"][field] for side, field in fields.items() if field in status["line"]}
-        values = {kept_files.EXPOSED: seen} if seen else {}
-        if self.copies_back or self.copy != TIMED:
-            return values
+        return {side: line[field] for side, field in fields.items() if field in line}
+
+    def _warnings_of_exposed_files(self, seen: Mapping[str, Sequence[str]], context: Context) -> list[str]:
+        """The Pods of an earlier release do not look for them, so then the journal answers."""
         claim = f"{self.namespace}/{self.claim}"
         found = [recorded for recorded in kept_files.exposed(context.migration.sent_rows()) if recorded.claim == claim] if not seen else []
         for side, names in seen.items():
             found += [kept_files.Exposed(side, claim, name) for name in names]
-        sentences = [f"{kept_files.warning(found)}."] if found else []
+        return [kept_files.warning(found)] if found else []
+
+    def _forecast(self, status: Mapping[str, Any], context: Context) -> dict[str, str]:
+        """What the question of a move says if this copy, or that of a rollback, has no store."""
+        sentences = []
         if why := status["why_no_store"]:
             sentences.append(self.kept_files(context).forecast(why))
         of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim))
         if why := of_rollback.why_exposed():  # an automatic rollback asks nobody
             sentences.append(of_rollback.forecast(why))
-        return {**values, FOR_THE_QUESTION: " ".join(sentences)} if sentences else values
+        return {FOR_THE_QUESTION: " ".join(sentences)} if sentences else {}
 
     def is_missing(self, context: Context) -> bool:
         """Whether the claim of the sender is gone, or is being deleted: then no new Pod can mount it."""

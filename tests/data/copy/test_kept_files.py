@@ -158,7 +158,7 @@ def test_archive_of_an_earlier_release_is_named_until_a_copy_finds_it_gone(home)
     context.migration = SimpleNamespace(sent_rows=lambda: rows)
     change = home.start(TIMED)
     home.answer(**DONE, exposed_on_sender=[ARCHIVE], exposed_on_receiver=[])
-    said = [*exposed_files(snapshot), home.verify(TIMED, change).values[FOR_THE_QUESTION], *_exposed_files([], context)]
+    said = [*exposed_files(snapshot), home.verify(TIMED, change).message, *_exposed_files([], context)]
     assert [".portkey-migrate-kept-pm-1a2b-2.* in claim notes/notes on K3s" in text for text in said] == [True] * 3
 
     change = home.start(FORWARD)

@@ -160,6 +160,15 @@ def test_copy_back_that_talos_interrupts_is_undone(tmp_path, attic):
         assert "the answer was no" in move.run("rollback", "--to", "planned", "--confirm", "another-plan", typed=False, code=3)
 
 
+def test_rollback_can_keep_files_in_the_volume_after_the_name_of_the_plan(tmp_path, attic):
+    with moved(tmp_path, "notes", home=attic) as move:
+        assert "cannot be combined" in move.run("rollback", "--keep-in-volume", "--overwrite", code=2)
+        assert "the answer was no" in move.run("rollback", "--keep-in-volume", "--confirm", "another-plan", typed=False, code=3)
+        move.run("rollback", "--keep-in-volume")
+        assert "lets the app see" in move.read("history")
+        assert move.verdict()["reasons"] == []
+
+
 def test_app_does_not_start_on_a_volume_that_was_partly_overwritten(tmp_path, attic):
     with moved(tmp_path, "notes", home=attic) as move:
         journal = ReadOnlyJournal(move.operator.state)

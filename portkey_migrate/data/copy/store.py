@@ -101,7 +101,7 @@ class Store:
 def folders_of_app(context: Context, side: str) -> list[str]:
     """The folders of nodes and file servers that the app mounts. A provisioner can create its volumes in one of them."""
     inventory = inventory_of(context)
-    volumes = []
+    volumes: list[Mapping[str, Any] | None] = []
     for member in inventory.members:
         volumes += pod_spec(member.kind, context.get(member.ref(side)).object).get("volumes") or ()
     for volume in inventory.volumes:

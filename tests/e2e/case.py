@@ -71,7 +71,8 @@ class Case(Operator):
         # The limit is high, so that a busy computer does not cause an automatic rollback.
         self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in apps}})
         if not trials:
-            self.edit("apps.yaml", {"defaults": {"trial": "skip"}})
+            file = self.folder / "phases" / "apps.yaml"
+            file.write_text(file.read_text().replace("\n  trial: run\n", "\n"))
         settings = self.folder / "phases" / "migration.yaml"
         # The Pods of an operator that an earlier test has removed can still be ending.
         settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))

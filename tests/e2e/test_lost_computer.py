@@ -43,7 +43,7 @@ def write_on_talos(case):
 def test_second_user_rolls_back_and_a_third_one_finishes(case, step, side):
     case.environment["PASSPHRASE"] = "correct horse battery staple"
     case.deploy("notes.yaml")
-    case.init()
+    case.init(trials=True)
     case.migrate("state backup --passphrase-from env:PASSPHRASE")
     for command, node in (("rollback app notes -y", "attic"), (MOVE, "cellar")):
         case.kill_in_downtime(MOVE, step)

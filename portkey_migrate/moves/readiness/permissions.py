@@ -64,6 +64,10 @@ class Permission(NamedTuple):
 
 _REFRESHED = ("Secret", "Deployment", "NetworkPolicy")
 FOR_REFRESH = [Permission("patch", side, kind, without_it="`migrate refresh` is refused") for side in SIDES for kind in _REFRESHED]
+_FOR_KEPT_FILES = [
+    Permission(verb, "source", "PersistentVolumeClaim", without_it="an app can read the files that its rollback keeps")
+    for verb in ("create", "delete")
+]
 _OF_A_COPY = ("Pod", "ConfigMap", "Secret")
 FOR_TRIAL = [
     Permission(verb, side, kind, subresource=subresource, without_it="`migrate try` is refused")
@@ -115,6 +119,7 @@ def optional_permissions(context: Context) -> list[Permission]:
         *operated,
         *of_helm,
         *grants,
+        *(_FOR_KEPT_FILES if inventory_of(context).copied and inventory_of(context).strategy == ROLLING else ()),
         *((*FOR_REFRESH, *_for_trial(context)) if inventory_of(context).strategy == ROLLING else ()),
     ]
 

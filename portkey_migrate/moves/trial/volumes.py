@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import field
 from typing import Any
@@ -18,14 +17,13 @@ from portkey_migrate.core.sizes import GIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.systems.kube.quantities import value_of
 from portkey_migrate.traffic.relays.policies import COPY_POLICY
 
 CLAIM = "PersistentVolumeClaim"
 #: A value of a result: the sentence about a volume that was too large for a copy.
 STARTS_EMPTY = "starts_empty"
-#: The parameters with which a StorageClass names the folder of a volume, and what makes such a name unique.
-_FOLDER_PARAMETERS, _OWN_NAME = ("pathpattern", "subdir"), re.compile(r"pvc?(\.metadata)?\.?name\b", re.IGNORECASE)
 
 
 def claim_of_copy(namespace: str, claim: str, trial: str) -> str:
@@ -64,12 +62,6 @@ def spec_of_copy(volume: Volume, limit: int, context: Context) -> dict[str, Any]
         "accessModes": ["ReadWriteMany" if is_shared else "ReadWriteOnce"],
         "resources": {"requests": {"storage": str(int(size))}},
     }
-
-
-def creates_new_volumes(storage_class: Mapping[str, Any]) -> bool:
-    """A class with a fixed folder would give the trial real data, and delete that afterwards."""
-    folders = (value for key, value in (storage_class.get("parameters") or {}).items() if key.lower() in _FOLDER_PARAMETERS)
-    return not storage_class["provisioner"].endswith("/no-provisioner") and all(map(_OWN_NAME.search, folders))
 
 
 class CopyForTrial(CopyVolume):

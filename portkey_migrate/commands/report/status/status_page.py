@@ -289,6 +289,7 @@ def _sentences(snapshot: Any, moving: Mapping[str, OpenTransition], statuses: Se
     removed = (one for one in snapshot.subjects if one.position < 0 and one.id in snapshot.recorded and one.id != FINISH_TASK)
     out += [words.not_planned(one.id) for one in removed if not snapshot.means(one, "done")]
     out += _end_of_k3s(snapshot)
+    out += app_facts.exposed_files(snapshot)
     needs = [one.subject for one in statuses if one.symbol == "✖" and one.subject in moving and not one.subject.startswith("app/")]
     if needs:
         out.append(f"{listed(needs)} {'needs' if len(needs) == 1 else 'need'} you.")

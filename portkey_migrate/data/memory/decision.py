@@ -61,6 +61,7 @@ def refusal(context: Context, server: Server) -> CheckResult:
     """It also refuses a server without keys, because a queue can get one at any moment."""
     container = server.container
     what = f"{server} would end with its Pod, and so would each new one: {server.loss}"
+    give_up: list[str | Fix]
     if app := _app_of(context, server):
         give_up = [f"To let the Pod end as it is, set for {app} in phases/apps.yaml:", *file_lines(f"in-memory: {{{container.workload}: {CACHE}}}")]
     else:

@@ -86,6 +86,7 @@ describe_keys() {
 
 # Makes the server refuse all writes, saves its keys, and prints the size of that file.
 hold_keys() {
+    [ "$(setting min-replicas-max-lag)" != 0 ] || must config set min-replicas-max-lag 10 # 0 switches the next setting off
     must config set min-replicas-to-write 999
     while ask info persistence | grep -q ^rdb_bgsave_in_progress:1; do sleep 1; done
     must save

@@ -65,7 +65,7 @@ def list_everything(
 
 def add_mentions(kube: Reader, listing: Listing) -> None:
     """Gives the Secrets of a listing what their values mention. This is one more LIST, which leaves out the large Secrets of Helm."""
-    if not listing.objects.get("Secret") or not listing.objects.get("Service"):
+    if not listing.objects.get("Secret"):
         return
     mentions = Mentions(listing.objects)
     secrets = _pages(kube, kube.catalog.remembered("Secret"), "application/json", NOT_LISTED["Secret"])

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+
 import pytest
 
 from portkey_migrate.apps.assignment.objects import read_objects
@@ -94,6 +96,7 @@ def test_broken_api_service_concerns_only_its_own_kinds(api):
 def test_all_objects_are_read_with_one_paged_list_for_each_kind_and_without_values_of_secrets(api):
     last_applied = {"kubectl.kubernetes.io/last-applied-configuration": "canary"}
     secrets = [{"metadata": {"name": name, "namespace": "house", "annotations": last_applied}, "data": {"key": "canary"}} for name in "ab"]
+    secrets[1]["data"]["port"] = base64.b64encode(b"/dev/serial/by-id/canary").decode()
     api.on("GET", "/api", discovery_reply(CORE))
     api.on("GET", "/apis", discovery_reply(MICE))
     api.on("GET", "/api/v1/secrets", reply(200, {"items": secrets[:1], "metadata": {"continue": "more"}}), reply(200, {"items": secrets[1:]}))
@@ -103,7 +106,8 @@ def test_all_objects_are_read_with_one_paged_list_for_each_kind_and_without_valu
     assert sorted(map(str, objects)) == ["Mouse.example.org/house/jerry", "Secret/house/a", "Secret/house/b"]
     assert "canary" not in str(list(objects.items()))
     assert (objects.unread, objects.kinds["Node"], len(objects.list("Secret", "house"))) == ({"Node": "forbidden"}, False, 2)
-    assert paths(api) == ["/api", "/apis", "/api/v1/secrets", "/api/v1/secrets", "/api/v1/nodes", "/apis/example.org/v2/mice"]
+    assert paths(api) == ["/api", "/apis", "/api/v1/secrets", "/api/v1/secrets", "/api/v1/nodes", "/apis/example.org/v2/mice", "/api/v1/secrets"]
+    assert objects.list("Secret")[1]["mentions"] == {"port": "/dev/serial"}
 
 
 def test_cluster_that_stops_answering_is_not_read_as_empty(api):

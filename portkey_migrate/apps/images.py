@@ -52,6 +52,11 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
     return dict(found for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp"))) for found in _digests(pod))
 
 
+def running_tags(context: Context, workload: Ref) -> dict[str, str]:
+    """Image, without its digest → the digest that the Pods of a workload run for it."""
+    return {image.partition("@")[0]: found for image, found in digests_of(context.pods(workload)).items()}
+
+
 def digests_of(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
     """Image → the digest that these Pods run."""
     return {_images_by_container(pod["spec"])[name]: found for pod in pods for name, found in _digests(pod)}

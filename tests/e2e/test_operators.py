@@ -149,7 +149,9 @@ def test_rollback_empties_k3s_only_while_talos_has_the_database(case):
 def deployment_of(pad):
     """As that of notes."""
     deployment = next(
-        found for found in yaml.safe_load_all((CASES / "notes.yaml").read_text().replace("notes", "pad")) if found["kind"] == "Deployment"
+        found
+        for found in yaml.safe_load_all((CASES / "notes.yaml").read_text().replace("notes", "pad").replace("pad:1", "pad"))
+        if found["kind"] == "Deployment"
     )
     deployment["metadata"]["ownerReferences"] = [{"apiVersion": "home.example/v1", "kind": "Pad", "name": "pad", "uid": pad["metadata"]["uid"]}]
     deployment["spec"]["replicas"] = 0 if pad["spec"].get("parked") else 1
@@ -186,7 +188,7 @@ def test_workload_of_any_operator_moves_when_the_plan_says_how_it_is_stopped(cas
     case.init()
     assert "stop: {Pad.home.example:" in case.migrate("advance app pad -y", status=3)
     case.edit("apps.yaml", {"apps": {"pad": {"stop": {"Pad.home.example": {"spec.parked": True}}}}})
-    case.migrate("advance app pad --to protected -y")
+    assert "can start only while the registry answers" in case.migrate("advance app pad --to protected -y")  # starts-need-no-registry
     assert case.served_by("http://pad.home.arpa/") == "cellar"
     case.migrate("rollback app pad -y")
     assert case.served_by("http://pad.home.arpa/") == "attic"

@@ -236,12 +236,13 @@ def test_docs_page_matches_the_registry(repo: Path) -> None:
 
 
 def test_missing_patch_permission_is_a_warning_if_scaling_is_allowed(clusters: Clusters) -> None:
-    """Only a rollback after a lost reply needs the permission."""
+    """A move and its rollback usually work without the permission."""
     clusters.target.denied.add(("patch", "Deployment"))
     result = check_by_id("permissions-suffice").run(clusters.context())
     assert result.verdict == "warn"
     assert result.message == (
-        "missing permissions: patch Deployment in speedtest on the target: without it, a rollback stops where the reply to a scale request was lost"
+        "missing permissions: patch Deployment in speedtest on the target: without it, a rollback stops where the reply to a scale request was lost; "
+        "patch Deployment in speedtest on the target: without it, a start in a downtime can need a registry"
     )
 
 

@@ -13,6 +13,7 @@ from portkey_migrate.apps.network.network_policies import applies_to, digest_of_
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.local_images import with_own_template
 from portkey_migrate.core.cluster.workloads import (
     BUILT_IN,
     REPLICAS,
@@ -51,7 +52,7 @@ class AppOnCluster:
         self.inventory = inventory_of(self.context)
         self._members = {ObjectKey(member.kind, member.namespace, member.name): member for member in self.inventory.members}
         workloads = self.objects(*sorted({*BUILT_IN, *(key.kind for key in self._members)}))
-        self.own = {key: found for key, found in workloads.items() if key in self._members}
+        self.own = {key: with_own_template(found) for key, found in workloads.items() if key in self._members}
         self.others = {key: found for key, found in workloads.items() if key not in self.own and not found["metadata"].get("ownerReferences")}
 
     def objects(self, *kinds: str) -> dict[ObjectKey, Object]:

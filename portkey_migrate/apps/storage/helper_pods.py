@@ -84,7 +84,9 @@ class HelperPods:
         for claim in claims_of({"spec": {"volumes": content.get("spec.volumes")}}):
             if is_for_one_pod(self.systems[ref.system].read(Ref(ref.system, "PersistentVolumeClaim", ref.namespace, claim)).object):
                 self.refuse_other_users(ref, claim)  # it would wait, and get the claim at the next restart of the app
-        content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(content[_CONTAINERS])}
+        # It can start in a downtime, and the default for an image with `:latest` would ask the registry.
+        unpulled = [{"imagePullPolicy": "IfNotPresent", **container} for container in content[_CONTAINERS]]
+        content = {**content, "spec.activeDeadlineSeconds": DEADLINE, _CONTAINERS: with_requests(unpulled)}
         has_own_resources = True
         scope_earlier_fence(self.systems, ref, part(token, "scope"))
         until = self.clock.monotonic() + PATIENCE

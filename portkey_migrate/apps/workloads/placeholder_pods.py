@@ -20,6 +20,8 @@ Spec = Mapping[str, Any]
 
 #: No image has this program, so a container fails after the kubelet has done all else.
 COMMAND = ["/pull_only"]
+#: A value of a result: by workload, the nodes that have its images.
+NODES_WITH_IMAGES = "nodes_with_images"
 _OF_THE_POD = (
     "nodeName", "nodeSelector", "affinity", "tolerations", "topologySpreadConstraints", "schedulerName", "runtimeClassName", "resources",
     "resourceClaims", "securityContext", "hostNetwork", "hostPID", "hostIPC", "hostUsers", "serviceAccountName", "imagePullSecrets",

@@ -6,20 +6,22 @@ from collections.abc import Iterator, Sequence
 from typing import ClassVar
 
 from portkey_migrate.apps.images import image_ids, imported_images
+from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
 from portkey_migrate.apps.workloads.admission import reason_of, running_spec, starting_members, waits_for_device
-from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, Spec, label_of, placeholder_spec
+from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, NODES_WITH_IMAGES, Spec, label_of, placeholder_spec
 from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
 from portkey_migrate.core.checks import check
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_template_labels
-from portkey_migrate.core.hints import file_lines
+from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, escape_key, unflatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
-from portkey_migrate.core.text import count
+from portkey_migrate.core.text import count, shell_line
 from portkey_migrate.systems.kube import kube_of
 
 _LONGEST_PULL = 1800.0  # seconds
@@ -126,7 +128,7 @@ class MakePlaceholder(_OfPlaceholder):
 
 
 class PullImages(MakePlaceholder):
-    """Waits for a placeholder on K3s, whose nodes may have deleted the unused images. Nothing that it finds stops a rollback."""
+    """Waits for a placeholder on K3s, whose nodes may have deleted the unused images. Only a failed pull stops a rollback, while Talos serves."""
 
     kind = "pull-images"
     timeout = 2 * _LONGEST_PULL
@@ -140,9 +142,26 @@ class PullImages(MakePlaceholder):
         pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)
         if pod is None or _has_its_images(pod):
             return super().verify(change, context)
-        if (problem := _problem_of(pod, change.ref, context)) or context.seconds_since(f"pulls of {context.key}") > _LONGEST_PULL:
+        problem = _problem_of(pod, change.ref, context)
+        if ("ErrImagePull" in problem or "ImagePullBackOff" in problem) and self._serves_on_talos(context):
+            return self._failed_pull(change.ref, problem, context)
+        if problem or context.seconds_since(f"pulls of {context.key}") > _LONGEST_PULL:
             return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not ended'}")
         return _waiting(change.ref, f"K3s pulls the images of {self.workload} {self.member}")
+
+    def _serves_on_talos(self, context: Context) -> bool:
+        """A rollback waits for no Pod of a CronJob."""
+        if self.workload == "CronJob" or "target" not in context.identity:
+            return False
+        return any(map(is_ready, context.pods(Ref("target", self.workload, self.namespace, self.member))))
+
+    def _failed_pull(self, pod: Ref, problem: str, context: Context) -> CheckResult:
+        """The kubelet waits up to five minutes between two pulls, so the remedy has the rollback create a new placeholder."""
+        what = f"K3s cannot pull an image of {self.workload} {self.member}, which still runs on Talos: {problem}"
+        if context.seconds_since(f"failed pull of {pod}") < _LASTING:
+            return _waiting(pod, what)
+        delete = f"{kube_of(context, self.side).kubectl()} {shell_line(['-n', pod.namespace, 'delete', 'pod', pod.name])}"
+        return block(what, Fix("let K3s reach the registry, or give the workload an image that K3s can pull, then", delete))
 
 
 class EndPlaceholder(_OfPlaceholder):
@@ -169,16 +188,17 @@ class EndPlaceholder(_OfPlaceholder):
 )
 def target_can_run_the_pods(context: Context) -> CheckResult:
     """A placeholder for each Pod of the app gets a node of Talos, whose kubelet admits it and has its images."""
-    results = [
-        _answer(member, pod, context)
-        for member in starting_members(inventory_of(context))
-        for pod in context.list("target", "Pod", member.namespace)
-        if value_at(pod, _LABEL_FIELD) == label_of(member.kind, member.name)
-    ]
+    results: list[CheckResult] = []
+    nodes = {}
+    for member in starting_members(inventory_of(context)):
+        pods = [pod for pod in context.list("target", "Pod", member.namespace) if value_at(pod, _LABEL_FIELD) == label_of(member.kind, member.name)]
+        results += (_answer(member, pod, context) for pod in pods)
+        nodes[str(ObjectKey(member.kind, member.namespace, member.name))] = nodes_of([*filter(_has_its_images, pods)])
     if not results:
         return skip("the app has no placeholder", cluster="target")
     problems = [result for result in results if result.verdict in ("block", "warn")]
     worst = worst_of(problems, ok(f"Talos has the room and the images for {count(len(results), 'Pod')}", cluster="target"))
+    worst = worst.changed(values={**worst.values, NODES_WITH_IMAGES: nodes})
     return next((result for result in results if result.verdict == "not-yet" and worst.passes), worst)
 
 

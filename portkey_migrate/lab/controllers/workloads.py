@@ -28,6 +28,13 @@ def _hash(text: str, length: int) -> str:
     return "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in hashlib.sha256(text.encode()).digest()[:length])
 
 
+def template_hash(owner: Object) -> str:
+    """The hash of the template of a Deployment or a ReplicaSet, without the label that has this hash."""
+    template = owner["spec"]["template"]
+    labels = {key: value for key, value in template["metadata"].get("labels", {}).items() if key != "pod-template-hash"}
+    return _hash(json.dumps({**template, "metadata": {**template["metadata"], "labels": labels}}, sort_keys=True), 10)
+
+
 #: Seconds until it looks again whether the old Pods have ended. The real controller is told.
 _NEXT_LOOK = 0.1
 
@@ -49,10 +56,17 @@ class Deployments(Controller):
         if deployment is None or not is_active(deployment):
             return None
         replicas = int(deployment["spec"].get("replicas", 1))
-        digest = _hash(json.dumps(deployment["spec"]["template"], sort_keys=True), 10)  # an equal template gives the same ReplicaSet
+        digest = template_hash(deployment)  # an equal template gives the same ReplicaSet
         replicasets = [rs for rs in self.list(world, "ReplicaSet", key[0]) if owner_name(rs, "Deployment") == key[1] and is_active(rs)]
-        newest = next((rs for rs in replicasets if rs["metadata"]["labels"].get("pod-template-hash") == digest), None)
+        equal = (rs for rs in replicasets if template_hash(rs) == digest)
+        newest = min(equal, key=lambda rs: rs["metadata"]["creationTimestamp"], default=None)
         others = [rs for rs in replicasets if rs is not newest]
+        if deployment["spec"].get("paused"):  # it is scaled, and not rolled out
+            scaled = next((rs for rs in replicasets if rs["spec"]["replicas"]), newest)
+            if scaled is not None and scaled["spec"]["replicas"] != replicas:
+                self.patch(world, scaled, {"spec": {"replicas": replicas}})
+            self._write_status(world, now, deployment, newest, others)
+            return None
         # With Recreate, the old Pods end first; else old and new ones run side by side (surge 25 %, rounded up).
         recreates = deployment["spec"].get("strategy", {}).get("type") == "Recreate"
         if recreates and (self._scale_down(world, others) or self._has_pods(world, others)):
@@ -254,7 +268,7 @@ class StatefulSets(Controller):
                 self.create(world, "PersistentVolumeClaim", with_server_defaults(world, self.cluster, obj))
         labels = {**template["metadata"].get("labels", {}), "statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
         spec = {"restartPolicy": "Always", "terminationGracePeriodSeconds": 30, **template["spec"], **({"volumes": volumes} if volumes else {})}
-        return self.create_owned(world, statefulset, "Pod", {"name": name, "labels": labels}, spec=spec, status=_PENDING)
+        return self.create_owned(world, statefulset, "Pod", {**template["metadata"], "name": name, "labels": labels}, spec=spec, status=_PENDING)
 
 
 # ---- DaemonSets ----
@@ -300,6 +314,6 @@ class DaemonSets(Controller):
     def _create_pod(self, world: Simulation, daemonset: Object, node: str) -> Object | None:
         name, template = daemonset["metadata"]["name"], daemonset["spec"]["template"]
         suffix = _hash(f"{daemonset['metadata']['uid']}:{node}:{world.now}", 5)
-        metadata = {"name": f"{name}-{suffix}", "labels": dict(template["metadata"]["labels"])}
+        metadata = {**template["metadata"], "name": f"{name}-{suffix}", "labels": dict(template["metadata"]["labels"])}
         spec = {"restartPolicy": "Always", "terminationGracePeriodSeconds": 30, **template["spec"], "nodeName": node}
         return self.create_owned(world, daemonset, "Pod", metadata, spec=spec, status={"phase": "Pending"})

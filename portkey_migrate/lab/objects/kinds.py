@@ -56,6 +56,7 @@ _TABLE = (
     Kind("PersistentVolumeClaim", "", "v1", "persistentvolumeclaims", _S, ("pvc",), counts=False),
     # workloads
     Kind("Deployment", "apps", "v1", "deployments", _SC, ("deploy",)),
+    Kind("ControllerRevision", "apps", "v1", "controllerrevisions"),
     Kind("ReplicaSet", "apps", "v1", "replicasets", _SC, ("rs",)),
     Kind("StatefulSet", "apps", "v1", "statefulsets", _SC, ("sts",)),
     Kind("DaemonSet", "apps", "v1", "daemonsets", _S, ("ds",)),

@@ -11,7 +11,7 @@ from typing import Any
 
 from portkey_migrate.lab.api.admission import next_pod, start_refusal
 from portkey_migrate.lab.app_facts import APP, Facts, is_relay
-from portkey_migrate.lab.controllers.controller import is_active
+from portkey_migrate.lab.controllers.controller import is_active, owner_name
 from portkey_migrate.lab.initial_objects import OTHER_USERS
 from portkey_migrate.lab.objects.store import Object
 from portkey_migrate.lab.programs.program import words_of
@@ -99,10 +99,18 @@ def deleted_objects_of_others(world: Simulation, *, machines: bool = False) -> l
         deleted_by_us = line["changed"] and line["verb"] == "delete" and (line["session"] or line["actor"] == _NAMESPACE_CONTROLLER)
         if machines and line["kind"] in ("Node", "Pod"):
             continue
+        if deleted_by_us and _is_empty_revision(line):
+            continue
         # An object without a recorded creation existed before the first command.
         if deleted_by_us and line["cluster"] in world.store.objects and creators.get(_key(line), OTHER_USERS) in OTHERS:
             out.append("/".join(part for part in _key(line) if part))
     return list(dict.fromkeys(out))
+
+
+def _is_empty_revision(line: dict[str, Any]) -> bool:
+    """A Deployment makes its ReplicaSets itself. The comparison of two worlds shows whether its equal has taken the place of a deleted one."""
+    deleted = line.get("before")
+    return line["kind"] == "ReplicaSet" and deleted is not None and bool(owner_name(deleted, "Deployment")) and not deleted["spec"]["replicas"]
 
 
 def has_other_objects(world: Simulation, cluster: str, namespace: str) -> bool:

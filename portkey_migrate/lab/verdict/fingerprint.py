@@ -10,6 +10,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterator, Mapping
+from copy import deepcopy
 from functools import cache
 from importlib import resources
 from typing import Any, NamedTuple
@@ -17,6 +18,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from portkey_migrate.lab.controllers.controller import owner_name
+from portkey_migrate.lab.controllers.workloads import template_hash
 from portkey_migrate.lab.network.connections import ENTRANCE
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.verdict.data_audit import disks_worth_keeping
@@ -29,6 +31,7 @@ _SKIPPED = frozenset({
     "nodeName", "hostIP",  # a Pod that starts again can be on another node
     "uid", "resourceVersion", "generation", "observedGeneration", "managedFields", "selfLink", "deletionGracePeriodSeconds", "lastSyncDuration",
     "kustomize.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/namespace",  # which Kustomization has applied it, like managedFields
+    "deployment.kubernetes.io/revision",  # it counts templates, like generation
     "portkey-migrate.io/given-to-helm",  # which transition has rewritten managedFields
 })  # fmt: skip
 #: Operation history and times.
@@ -69,7 +72,7 @@ def normalized(world: Simulation) -> Normal:
                 if owner_name(obj, "CronJob") or owner_name(obj, "Job"):
                     continue  # they come and go by the clock
                 name = "/".join(part for part in (cluster, kind, metadata.get("namespace", ""), metadata["name"]) if part)
-                out[_replace_random_names(name, names)] = dict(_fields(_without_stamps(_without_keys(obj)), names, kind))
+                out[_replace_random_names(name, names)] = dict(_fields(_as_its_template(_without_stamps(_without_keys(obj))), names, kind))
     out |= _ceph(world) | _folders(world)
     out |= _proxmox(world)
     return dict(sorted(out.items()))
@@ -90,6 +93,25 @@ def _without_stamps(obj: dict[str, Any]) -> dict[str, Any]:
     metadata = dict(obj["metadata"])
     annotations = {key: value for key, value in metadata.pop("annotations", {}).items() if not key.startswith(stamps[obj["kind"]])}
     return {**obj, "metadata": {**metadata, **({"annotations": annotations} if annotations else {})}}
+
+
+def _as_its_template(obj: dict[str, Any]) -> dict[str, Any]:
+    """A Pod that has started in a downtime keeps the values of that start. Its workload must not."""
+    annotations = dict(obj["metadata"].get("annotations") or {})
+    record = annotations.pop("portkey-migrate.io/replaced-for-one-start", None)
+    if obj["kind"] != "Pod" or record is None:
+        return obj
+    pod = deepcopy(obj)
+    pod["metadata"]["annotations"] = annotations
+    if not annotations:
+        del pod["metadata"]["annotations"]
+    for name, field, own, _ in json.loads(record)["fields"]:
+        named = (*pod["spec"]["containers"], *pod["spec"].get("initContainers", ()), *pod["status"].get("containerStatuses", ()))
+        for place in [found for found in named if found["name"] == name and field in found] if name else [pod["spec"]]:
+            place[field] = own
+            if own is None:
+                del place[field]
+    return pod
 
 
 def fingerprint(world: Simulation) -> str:
@@ -142,6 +164,9 @@ def _random_names(world: Simulation, cluster: str) -> dict[str, str]:
             out[pod["metadata"]["name"]] = f"{name}-#{n}"
             if pod.get("status", {}).get("podIP"):
                 out[pod["status"]["podIP"]] = f"address of {name}-#{n}"
+    for replica_set in world.store.list(cluster, "ReplicaSet"):  # its name stays when its template changes
+        if (first := replica_set["metadata"].get("labels", {}).get("pod-template-hash")) and first != (now := template_hash(replica_set)):
+            out[first] = now
     # The template of an entrance contains our key.
     out |= {replica_set["metadata"]["labels"]["pod-template-hash"]: "HASH" for replica_set in world.store.list(cluster, "ReplicaSet", ENTRANCE)}
     return out

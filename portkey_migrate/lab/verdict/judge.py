@@ -140,13 +140,20 @@ def users(world: Simulation) -> dict[str, Any]:
 
 def double_effects(world: Simulation) -> list[str]:
     """Steps whose calls changed one object more than once, over all their attempts."""
-    changes = (line for line in world.store.ledger if line["token"] and line["changed"])
+    changes = (line for line in world.store.ledger if line["token"] and line["changed"] and not _allows_rollouts(line))
     counts = Counter((line["token"].partition("#")[0], line["cluster"], line["kind"], line["namespace"], line["name"]) for line in changes)
     return [
         f"{step} on {'/'.join(part for part in step_and_object if part)} {times} times"
         for (step, *step_and_object), times in counts.items()
         if times > 1
     ]
+
+
+def _allows_rollouts(line: Mapping[str, Any]) -> bool:
+    """The step that restores a template suspends the rollouts with one request, and allows them with another."""
+    label = "portkey-migrate.io/rollouts-suspended"
+    had_it, has_it = (label in (line.get(time) or {}).get("metadata", {}).get("labels", {}) for time in ("before", "after"))
+    return had_it and not has_it
 
 
 def leftovers(world: Simulation) -> list[dict[str, str]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, product
 from typing import NamedTuple
 
 from portkey_migrate.apps.fence_policy import TEMPLATES
@@ -15,11 +15,11 @@ from portkey_migrate.apps.objects.state import SETTINGS
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import OPERATED
+from portkey_migrate.core.cluster.workloads import OPERATED, OWNERS
 from portkey_migrate.core.errors import NoTarget
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.migration import PlannedCall
-from portkey_migrate.core.model import Entry, Node, Ref
+from portkey_migrate.core.model import AppInventory, Entry, Node, Ref
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.trials import SKIP
@@ -30,7 +30,7 @@ from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
 from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
 from portkey_migrate.systems.ceph import ceph_of
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube import kube_of, template
 from portkey_migrate.systems.proxmox import proxmox_of
 
 SIDES = ("source", "target")
@@ -186,7 +186,16 @@ def _for_changes(namespace: str) -> Iterator[Permission]:
 def _for_placeholders(namespace: str) -> Iterator[Permission]:
     """The role of an earlier release can lack them."""
     lack = "the Pods of the app are not tried before its downtime"
-    yield from (Permission(verb, "target", "Pod", namespace, without_it=lack) for verb in ("get", "create", "delete"))
+    for side in SIDES:
+        yield from (Permission(verb, side, "Pod", namespace, without_it=lack) for verb in ("get", "create", "delete"))
+
+
+def _for_local_images(inventory: AppInventory) -> Iterator[Permission]:
+    """The role of an earlier release can lack them."""
+    lack = "a start in a downtime can need a registry"
+    for side, member in product(SIDES, inventory.members):
+        if member.kind in OWNERS:
+            yield from (Permission(verb, side, kind, member.namespace, without_it=lack) for verb, kind in template.calls_for(member.kind))
 
 
 def _read_for_app(context: Context) -> Iterator[Permission]:
@@ -204,6 +213,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
             yield Permission("get", side, "ConfigMap", rook)
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in writers.READ)
+    yield from _for_local_images(inventory)
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it

@@ -10,10 +10,11 @@ from portkey_migrate.apps.objects.copying import GiveToHelm, pins_images
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.admission import starting_members
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
+from portkey_migrate.apps.workloads.local_starts import RestoreOwnImages, UseLocalImages
 from portkey_migrate.apps.workloads.placeholders import EndPlaceholder, MakePlaceholder, PullImages
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.names import ARGOCD
-from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off
+from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.core.items import Check, Confirm, Item, undo
 from portkey_migrate.core.model import AppInventory, Member, Side
 from portkey_migrate.core.model.tasks import ROLLING
@@ -37,8 +38,29 @@ def remove_placeholders(inventory: AppInventory, turn: str) -> list[Item]:
 
 
 def pull_on_source(inventory: AppInventory) -> list[Item]:
-    """Before the downtime of a rollback that copies volumes back."""
-    return [item for step in (PullImages, EndPlaceholder) for item in _placeholders(step, "source", "again", inventory) if inventory.copied]
+    """Before the downtime of a rollback."""
+    made, ended = (_placeholders(step, "source", "again", inventory) for step in (PullImages, EndPlaceholder))
+    return [*choose_images_to_pull(inventory), *made, *ended]
+
+
+def choose_images_to_pull(inventory: AppInventory) -> list[Item]:
+    return [replace(step, before="pull", follows="") for step in use_local_images("source", inventory)]
+
+
+def use_local_images(side: Side, inventory: AppInventory) -> list[UseLocalImages]:
+    """Before a start in a downtime, which waits for no Pod of a CronJob. `restore_own_images` follows when users are served again."""
+    steps = []
+    for member in starting_members(inventory):
+        if member.kind in OWNERS:
+            stop = scale(side, _only(inventory, [member]), up=False)[0]
+            steps.append(UseLocalImages(side, member.kind, member.namespace, member.name, stop.name if side == "source" else ""))
+    return steps
+
+
+def restore_own_images(side: Side, inventory: AppInventory) -> list[Item]:
+    """Before GitOps resumes, which would restart the app for each difference."""
+    steps = use_local_images(side, inventory)
+    return [RestoreOwnImages(side, step.workload, step.namespace, step.member, step.follows or step.name) for step in steps]
 
 
 def _placeholders(step: type[MakePlaceholder | EndPlaceholder], side: Side, turn: str, inventory: AppInventory) -> list[Item]:

@@ -39,6 +39,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
                 f"The users of {app.name} are switched over to Talos. No downtime is expected, also not for a rollback. "
                 f"To go back later: `migrate rollback app {app.name}`.{traffic.note}{arrival.note_on_tags(inventory)} Continue?"
             ),
+            Check("starts-need-no-registry"),
             Check("objects-are-as-prepared"),
             Check("no-data-ends-with-a-pod"),
             *traffic.hand_over(),
@@ -67,6 +68,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *pause_target_again(inventory),
             *undo(release_fence(inventory)),
             *callers.before_rollback(inventory),
+            *arrival.use_local_images("source", inventory),
             *traffic.make_room("source"),
             *undo(scale("source", serving, up=False)),
             *traffic.beside_source(),
@@ -74,6 +76,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *traffic.hand_back(),
             *addresses.to_source(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
+            *arrival.restore_own_images("source", inventory),
             *undo(open_fence("target", always_fenced(inventory))),
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
             *arrival.carry_last_runs("source", inventory),

@@ -13,6 +13,7 @@ from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Retry, Step
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.earlier_releases.local_starts import with_local_starts
 from portkey_migrate.moves.rollback.copies_back import has_attempt
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 from portkey_migrate.traffic.stand_ins.steps import RemoveStandIns
@@ -79,7 +80,7 @@ def rollback_rows(
     changes |= {name: row.change for name, row in rows.items() if row.change is not None}
     out: list[NewRow] = []
     back = _with_removal(method.back(entry, inventory).get(to_state, ()), stand_ins)  # a repeated task can have nothing to undo
-    for item in recipes.applicable(back, changes, switchover_attempted=switchover_attempted(rows.values())):
+    for item in recipes.applicable(with_local_starts(back, inventory), changes, switchover_attempted=switchover_attempted(rows.values())):
         if isinstance(item, Undo) and item.step.retry is Retry.AND_OUTWAIT and _is_deleted(rows[item.step.name], rows.values()):
             continue
         if isinstance(item, Undo):

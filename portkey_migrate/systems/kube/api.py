@@ -16,7 +16,7 @@ from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefuse
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import drain, helm_values, kubectl_commands, operation, relay, secret
+from portkey_migrate.systems.kube import drain, helm_values, kubectl_commands, operation, relay, secret, template
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
 from portkey_migrate.systems.kube.container_log import ContainerLogs
 from portkey_migrate.systems.kube.http_client import ApiReply, HttpClient, RequestFailed
@@ -75,6 +75,8 @@ class Kube(KubeQuestions, ContainerLogs):
             return drain.read(self, ref.name, self._clock.now())
         if ref.kind == relay.KIND:
             return relay.read(self, ref)
+        if ref.kind == template.KIND:
+            return template.read(self, ref)
         kind = "Application" if ref.kind == "Operation" else ref.kind
         thing = self.raw(kind, ref.namespace, ref.name)
         versions = self._read_versions.__dict__.setdefault("by_object", {})  # for `_version_for_watch`
@@ -105,7 +107,7 @@ class Kube(KubeQuestions, ContainerLogs):
                 return items, version
 
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
-        kind = {"Operation": "Application", "Drain": "Pod", relay.KIND: "Pod"}.get(kind, kind)
+        kind = {"Operation": "Application", "Drain": "Pod", relay.KIND: "Pod", template.KIND: "Pod"}.get(kind, kind)
         if not since:
             try:
                 since = self._version_for_watch(kind, namespace)
@@ -195,6 +197,10 @@ class Kube(KubeQuestions, ContainerLogs):
         if ref.kind == relay.KIND:
             patched, name, body = relay.request(change, seen, token)
             self._write(ref, "PATCH", self.kind(patched).path(ref.namespace, name), body, headers)
+            return ""
+        if ref.kind == template.KIND:
+            request = template.request(change, seen)
+            self._write(ref, request.method, self.kind(request.kind).path(ref.namespace, request.name), request.body, headers)
             return ""
         kind = self.kind("Application" if ref.kind == "Operation" else ref.kind)
         path = kind.path(ref.namespace, ref.name)

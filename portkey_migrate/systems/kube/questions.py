@@ -86,6 +86,14 @@ class KubeQuestions(Reader):
         reply = self.read_request("POST", url("SelfSubjectRulesReview"), "our permissions", body=body)
         return value_at(reply.json, "status.resourceRules") or [] if reply.ok else []
 
+    def refusal_of_patch(self, ref: Ref, patch: Mapping[str, Any]) -> str:
+        """Why the server does not take a merge patch in a dry run; "" if it does."""
+        try:
+            self.read_request("PATCH", self.kind(ref.kind).path(ref.namespace, ref.name), str(ref), query={"dryRun": "All"}, body=patch)
+        except Unreachable as error:
+            return error.why
+        return ""
+
     def can_i(
         self, *, verb: str, kind: str, namespace: str = "", subresource: str = "", name: str = "", rules: Sequence[Mapping[str, Any]] = ()
     ) -> Authorization:

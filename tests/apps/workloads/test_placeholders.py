@@ -118,6 +118,6 @@ def test_imported_image_is_compared_by_its_id(clusters, on_talos, verdict):
     assert next(verdicts(clusters)) == verdict
 
 
-def test_placeholder_on_k3s_never_stops_a_rollback(clusters):
+def test_placeholder_without_room_on_k3s_does_not_stop_a_rollback(clusters):
     step = PullImages("source", "again", "Deployment", NAME, NAME, 0)
     assert step.verify(create(clusters, NO_ROOM, step, node=""), clusters.context()).verdict == "warn"

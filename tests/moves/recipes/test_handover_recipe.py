@@ -50,6 +50,7 @@ def test_each_step_after_prepared_is_undone_or_kept() -> None:
     undone = [item.step.name for item in BACK["prepared"] if isinstance(item, Undo)]
     way_back = ("settle-before-end-lead-back", "end-lead-back", "settle-before-asking-again")
     without_a_trace = [f"{step}:source/vaultwarden/vaultwarden" for step in way_back]
+    without_a_trace += [f"{step}:target/Deployment/vaultwarden/vaultwarden" for step in ("local-images-start", "own-images")]
     assert sorted(set(done) - set(undone)) == sorted([*KEPT, *without_a_trace, END_OF_PLACEHOLDER.format("again")])
 
 
@@ -69,7 +70,7 @@ def test_confirmation_is_the_last_item_before_the_outage() -> None:
     confirmation = next(n for n, item in enumerate(items) if isinstance(item, Confirm))
     before, after = _names(items[:confirmation]), [item for item in items[confirmation:] if isinstance(item, Step)]
     assert {"pause-sync:source/vaultwarden", "safety-backup:source/vaultwarden", "backup-is-real", "writer-is-known"} <= set(before)
-    assert after[0].name == "fence-on:source/vaultwarden"
+    assert _names(after[:2]) == ["local-images-start:target/Deployment/vaultwarden/vaultwarden", "fence-on:source/vaultwarden"]
 
 
 def test_target_starts_only_after_the_source_is_quiet() -> None:

@@ -1,0 +1,147 @@
+"""Starts in a downtime while the registry does not answer, or has given a tag to another image."""
+
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.case import CASES
+from tests.e2e.site.network import run
+from tests.e2e.site.waiting import wait_for
+
+DIARY = "http://diary.home.arpa/"
+MANIFEST = (CASES / "always-pulls.yaml").read_text()
+WORKLOADS = ("deployments/diary", "statefulsets/diary-index", "daemonsets/diary-agent")
+NAME = "diary"
+
+
+def apply_as_helm_does(cluster, manifest):
+    cluster.kubectl("apply", "--server-side", "--field-manager=owner", "--filename=-", stdin=manifest)
+
+
+@pytest.fixture
+def diary(case, request):
+    """The digest that the app runs on K3s. No other image of the site has it."""
+    digest = case.site.registry.move_tag(NAME, "latest", RELEASE=request.node.name)
+    apply_as_helm_does(case.source, MANIFEST)
+    case.start_users()
+    case.init()
+    case.migrate("advance app diary -y")
+    return digest
+
+
+def specs(cluster):
+    return [cluster.get(f"/apis/apps/v1/namespaces/diary/{workload}")["spec"] for workload in WORKLOADS]
+
+
+def policies(cluster):
+    return {spec["template"]["spec"]["containers"][0]["imagePullPolicy"] for spec in specs(cluster)}
+
+
+def pods(cluster):
+    return [pod for pod in cluster.get("/api/v1/namespaces/diary/pods")["items"] if pod["metadata"]["name"].startswith("diary")]
+
+
+def digests(cluster):
+    statuses = (pod["status"].get("containerStatuses", [{}])[0] for pod in pods(cluster))
+    return [status["imageID"].partition("@")[2] for status in statuses if status.get("name") == "web" and status["ready"]]
+
+
+def assert_no_pod_is_replaced(cluster):
+    """A Pod that a controller makes from the restored template has the policy Always."""
+    time.sleep(5)
+    assert [pod["spec"]["containers"][0]["imagePullPolicy"] for pod in pods(cluster)] == ["IfNotPresent"] * 4
+    assert not any("deletionTimestamp" in pod["metadata"] for pod in pods(cluster))
+
+
+def agreeing_after(action):
+    def answer(_question):
+        action()
+        return "y"
+
+    return answer
+
+
+def delete_image(cluster, digest):
+    """As the kubelet does with an unused image when its disk fills."""
+    process = run("pgrep", "--full", f"^containerd --config {cluster.machine.folder}/").split()[0]
+    socket = Path("/proc", process, "root", "run/containerd/containerd.sock")
+    images = ("ctr", f"--address={socket}", "--namespace=k8s.io", "images")
+    run(*images, "delete", *(line.split()[0] for line in run(*images, "list").splitlines() if digest in line))
+
+
+def test_app_moves_and_returns_without_the_registry(case, diary):
+    registry = case.site.registry
+    before = specs(case.source)
+    case.use_printed_roles(also="migrate try")
+    case.migrate("advance app diary --to protected", answer=agreeing_after(registry.switch_off))
+    assert case.served_by(DIARY) == "cellar"
+    assert policies(case.target) == {"Always"}
+    assert_no_pod_is_replaced(case.target)
+
+    newer = registry.move_tag(NAME, "latest", NEWER="1")
+    case.migrate("rollback app diary -y")
+    assert specs(case.source) == before
+    assert_no_pod_is_replaced(case.source)
+    assert digests(case.source) == [diary]
+    assert registry.unanswered == []
+    assert case.faults() == []
+
+    case.stop_users()
+    registry.switch_on()
+    case.source.kubectl("delete", "pod", "--namespace=diary", "--selector=app=diary")
+    wait_for("a Pod with the owner's policy", lambda: digests(case.source) == [newer])
+    apply_as_helm_does(case.source, MANIFEST.replace("registry.example/", "other.example/"))
+    wait_for("the owner's update", lambda: [pod["spec"]["containers"][0]["image"][:5] for pod in pods(case.source)] == ["other"] * 4)
+
+
+def test_failed_move_is_rolled_back_without_the_registry(case, diary):
+    def break_the_start():
+        case.site.registry.switch_off()
+        failing = '{"spec": {"template": {"spec": {"containers": [{"name": "web", "command": ["false"]}]}}}}'
+        case.target.kubectl("patch", "--namespace=diary", "deployment/diary", f"--patch={failing}")
+
+    before = specs(case.source)
+    case.migrate("advance app diary --to protected", status=6, answer=agreeing_after(break_the_start))
+    assert case.served_by(DIARY) == "attic"
+    assert specs(case.source) == before
+    assert policies(case.target) == {"Always"}
+    assert_no_pod_is_replaced(case.source)
+    assert digests(case.source) == [diary]
+    assert case.site.registry.unanswered == []
+    assert case.faults() == []
+
+
+def test_rollback_stops_nothing_until_k3s_has_the_image_that_ran(case, diary):
+    registry = case.site.registry
+    case.migrate("advance app diary --to protected -y")
+    delete_image(case.source, diary)
+    registry.move_tag(NAME, "latest", NEWER="1")
+    registry.switch_off()
+    refusal = case.migrate("rollback app diary -y", status=7)
+    assert "K3s cannot pull an image of Deployment diary" in refusal
+    assert case.served_by(DIARY) == "cellar"
+
+    registry.switch_on()
+    case.source.kubectl("--namespace=diary", "delete", "pod", refusal.partition(" delete pod ")[2].split()[0])
+    case.migrate("rollback app diary -y")
+    assert digests(case.source) == [diary]
+    assert case.faults() == []
+
+
+@pytest.mark.real_apps
+def test_dns_server_of_the_nodes_moves_and_returns(case):
+    """The nodes ask at the address of K3s, so the registry has no name from the stop until the rollback."""
+    case.source.kubectl("apply", f"--filename={CASES / 'dns-pulls-through-itself.yaml'}")
+    case.source.wait_for_workloads("dns")
+    case.init()
+    resolver = case.site.computer.folder / "resolv.conf"
+    before = resolver.read_text()
+    resolver.write_text(f"nameserver {case.source.machine.address}\n")
+    try:
+        case.migrate("advance app dns --to protected -y")
+        assert case.target.get("/apis/apps/v1/namespaces/dns/deployments/dns")["status"]["readyReplicas"] == 1
+        case.migrate("rollback app dns -y")
+        wait_for("the name of the registry", lambda: run("getent", "hosts", "registry.home.arpa"))
+    finally:
+        resolver.write_text(before)

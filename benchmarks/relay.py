@@ -29,6 +29,7 @@ from portkey_migrate.traffic.relays import haproxy
 
 APP, CLIENT, PORT = "10.0.0.1", "10.0.0.2", 8080
 MEBIBYTES, ROUNDS, CONNECTIONS = 256, 5, 100
+REQUESTS = 1000
 MIN_RATIO, MAX_MEMORY = 0.9, 20
 #: Holds connections open in the client's network, each after a request, until its input ends.
 IDLE_CLIENTS = f"""
@@ -48,11 +49,12 @@ class App(socketserver.StreamRequestHandler):
     content = os.urandom(1 << 20)
 
     def handle(self) -> None:
-        mebibytes = int(self.rfile.readline().split()[1][1:])
-        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % (mebibytes << 20))
-        for _ in range(mebibytes):
-            self.wfile.write(self.content)
-        self.rfile.read()
+        for line in self.rfile:
+            if request := re.match(rb"GET /(\d+)", line):
+                mebibytes = int(request[1])
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % (mebibytes << 20))
+                for _ in range(mebibytes):
+                    self.wfile.write(self.content)
 
 
 class Resolver(socketserver.BaseRequestHandler):
@@ -89,7 +91,8 @@ def start_haproxy(etc: Path, at_end: Sequence[str], command: Sequence[str], conf
     folder = etc / Path(haproxy.FOLDER).relative_to("/etc")
     folder.mkdir(parents=True)
     (etc / "resolv.conf").write_text(f"nameserver {APP}\n")
-    (folder / haproxy.CONFIGURATION).write_text(configuration)
+    for name, text in {haproxy.CONFIGURATION: configuration, **haproxy.relay_scripts()}.items():
+        (folder / name).write_text(text)
     for name, content in secret.items():
         (folder / name).write_bytes(base64.b64decode(content))
     process = subprocess.Popen([*at_end, "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', str(etc), *command])
@@ -102,6 +105,12 @@ def download(at_client: Sequence[str], address: str) -> float:
     """The speed in Mbit/s. curl fails if a byte is missing."""
     url = f"http://{address}:{PORT}/{MEBIBYTES}"
     return float(run(*at_client, "curl", "--noproxy", "*", "-sS", "--output", os.devnull, "--write-out", "%{speed_download}", url)) * 8e-6
+
+
+def milliseconds_of_request(at_client: Sequence[str], address: str) -> float:
+    """The median of empty answers to a client that reuses its connection where it may."""
+    url = f"http://{address}:{PORT}/0?[1-{REQUESTS}]"
+    return 1000 * statistics.median(map(float, run(*at_client, "curl", "--noproxy", "*", "-sS", "--write-out", "%{time_total} ", url).split()))
 
 
 def peak_memory(process: int) -> float:
@@ -134,6 +143,8 @@ def measure(work: Path) -> int:
         print(f"{name}: {statistics.median(speeds):.0f} Mbit/s ({', '.join(f'{speed:.0f}' for speed in speeds)})")
     for name, process in (("relay", relay), ("entrance", entrance)):
         print(f"{name}: {processor_seconds(process) * 1024 / (ROUNDS * MEBIBYTES):.1f} s of processor time a GiB, {peak_memory(process):.1f} MiB")
+    for name, address in (("direct", APP), ("through the relay", CLIENT)):
+        print(f"{name}: {milliseconds_of_request(at_client, address):.1f} ms a request")
     with subprocess.Popen([*at_client, sys.executable, "-c", IDLE_CLIENTS], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as clients:
         if clients.stdout is None or not clients.stdout.readline():
             sys.exit(f"The relay did not carry {CONNECTIONS} connections.")

@@ -6,6 +6,7 @@ Only numbers and addresses from a cluster are written into them. The names of Se
 from __future__ import annotations
 
 from collections.abc import Sequence
+from importlib.resources import files
 from ipaddress import IPv4Address
 
 from portkey_migrate.core.cluster.names import ENTRANCE
@@ -22,6 +23,9 @@ GRACE = 3
 #: A connection may wait while a Pod of the entrance has fewer than these for its Service, and for all Services. That leaves half of `maxconn`.
 WAITING_FOR_ONE, WAITING_FOR_ALL = 500, 2000
 _ATTEMPTS_A_SECOND = 5
+#: Connections a minute to one port of a relay, above which clients may reuse theirs. Each new one costs a TLS handshake.
+MOST_RECONNECTIONS = 1800
+_SCRIPT = "no_reuse.lua"
 
 _START = f"exec haproxy -db -f {FOLDER}/{CONFIGURATION}"
 #: On a kernel without IPv6, HAProxy would not start with the address `::`. An empty one means all addresses of IPv4.
@@ -56,6 +60,25 @@ defaults
   clitcpka-idle 60s
   srvtcpka-idle 60s
 """
+_LOAD_SCRIPT = f"""\
+.if feature(LUA)
+.if version_atleast(3.2)
+  tune.lua.bool-sample-conversion normal
+.endif
+  lua-load {FOLDER}/{_SCRIPT}
+.endif
+"""
+_RUN_SCRIPT = f"""\
+.if feature(LUA)
+  tcp-response inspect-delay 24d
+  tcp-response content lua.no-reuse if {{ sc1_conn_rate le {MOST_RECONNECTIONS} }} {{ res.len gt 0 }}
+.endif
+"""
+
+
+def relay_scripts() -> dict[str, str]:
+    """The files that the configuration of a relay loads, by their names."""
+    return {_SCRIPT: files(__package__).joinpath(_SCRIPT).read_text(encoding="utf-8")}
 
 
 def _log_failures(where: str) -> str:
@@ -86,6 +109,7 @@ def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence
     trackers = "".join(f"  server {name} {place} track entrances/{name}\n" for name, place in places.items())
     last = f"  server last {places['entrance-1']} backup no-check observe none\n"  # a connection ends as soon as its backend has no server left
     backend = f"""\
+{_RUN_SCRIPT}\
   retries 15
   option redispatch 1
   default-server {_TLS} sni var(sess.port),concat({server_name(far_side, "")})
@@ -93,11 +117,13 @@ def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence
     return f"""{_COMMON}\
 global
   max-spread-checks 10ms
+{_LOAD_SCRIPT}\
 frontend workload
 {binds}\
 {_log_failures("port %[var(sess.port)] through %s")}\
   stick-table type ip size 1k expire 10s store conn_rate(2s)
   tcp-request connection track-sc0 src
+  tcp-request connection track-sc1 dst_port table ports
   tcp-request connection set-var(sess.port) dst_port
   tcp-request content set-log-level notice
   use_backend burst if {{ be_sess_rate(entrances) ge 20 }} || {{ be_sess_rate(unchecked) ge 20 }}
@@ -119,6 +145,8 @@ backend burst
 {backend}{trackers}{last}\
   # Handshakes that begin together also end together, so with a short limit all would fail, again and again (facts/haproxy#bursts).
   timeout connect 30s
+backend ports
+  stick-table type integer size 1k expire 2m store conn_rate(1m)
 backend checked
 {trackers}\
 frontend status

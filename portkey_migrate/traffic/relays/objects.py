@@ -82,7 +82,11 @@ def relay_secret(relay: Relay, side: str, addresses: Sequence[str], *node_ports:
     far_side = OTHER_SIDE[side]
     subject = {"service": to_name(relay.name), "namespace": relay.namespace, "side": far_side}
     configuration = haproxy.relay_configuration(relay.port_numbers, far_side, addresses, *node_ports)
-    return {"metadata.labels": {RELAY_LABEL: relay.name}, NODES_FIELD: " ".join(addresses), **_secret(configuration, subject)}
+    return {
+        "metadata.labels": {RELAY_LABEL: relay.name},
+        NODES_FIELD: " ".join(addresses),
+        **_secret(configuration, subject, haproxy.relay_scripts()),
+    }
 
 
 def relay_replica_set(
@@ -110,11 +114,12 @@ def relay_replica_set(
     return {"metadata.labels": own, "spec": {"replicas": relay.replicas, "selector": {"matchLabels": own}, "template": template}}
 
 
-def _secret(configuration: str, subject: Mapping[str, str]) -> Fields:
+def _secret(configuration: str, subject: Mapping[str, str], scripts: Mapping[str, str] | None = None) -> Fields:
     """`systems/kube/certificates.py` replaces `certificate` and `new-authority` when it sends a Secret, so that no key is recorded."""
     certificate = {"authority": f"source/{ENTRANCE}/{AUTHORITY}", "subject": subject}
-    data = {haproxy.CONFIGURATION: base64.b64encode(configuration.encode()).decode()}
-    return {"certificate": certificate, "plain-data": data, DIGEST_FIELD: digest_of(configuration)}
+    texts = {haproxy.CONFIGURATION: configuration, **(scripts or {})}
+    data = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
+    return {"certificate": certificate, "plain-data": data, DIGEST_FIELD: digest_of("".join(texts.values()))}
 
 
 def _container(name: str, image: str, command: Sequence[str], ports: Sequence[Fields], status_port: int, resources: Resources) -> dict[str, Any]:

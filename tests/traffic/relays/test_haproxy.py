@@ -104,6 +104,8 @@ class Site:
         for old, new in changes.items():
             texts = [text.replace(old, new) for text in texts]
         (folder / haproxy.CONFIGURATION).write_text(texts[0])
+        for name, script in haproxy.relay_scripts().items():
+            (folder / name).write_text(script)
         for name, value in data.items():
             (folder / name).write_bytes(base64.b64decode(value))
         process = subprocess.Popen(texts[1:], stdout=self.stack.enter_context((folder / "log").open("w")))

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The app of all cases, on port 8080. Its environment says what it is.
+"""The app of all cases, on port 8080. It speaks HTTP/1.1 and keeps connections open. Its environment says what it is.
 
     POST /...      saves a new id, and answers with it once it is on the disk: in $FILE, in $SQLITE, or in PostgreSQL at $DATABASE_URL.
                    The id begins with the header Request-Id, so a request that arrives twice leaves two ids with one beginning
@@ -12,6 +12,7 @@
     GET /...       repeats the path and $SAYS
 
 With $PASSWORD, the app answers 401 to each request that does not have it in the header Authorization.
+With $DELAY, a POST takes so many seconds.
 With $KEEP_CONNECTION, it uses one connection to PostgreSQL until that fails. Otherwise it opens one for each request.
 
 Each answer names the node in $NODE_NAME. After SIGTERM the app serves for $DRAIN seconds more.
@@ -103,7 +104,21 @@ def call(to=None, patience=30):
 
 
 class Handler(BaseHTTPRequestHandler):
-    def answer(self):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True  # the body would wait until the client has acknowledged the headers
+
+    def read_body(self):
+        """Its size and checksum. A body that is left unread would be taken for the next request."""
+        length = int(self.headers.get("Content-Length", 0))
+        size = checksum = 0
+        while chunk := self.rfile.read(min(1 << 20, length - size)):
+            size += len(chunk)
+            checksum = zlib.crc32(chunk, checksum)
+        return {"size": size, "crc32": checksum}
+
+    def answer(self, received):
+        if self.command == "POST":
+            time.sleep(float(setting("DELAY", "0")))
         if store and self.command == "POST":
             key = f"{self.headers.get('Request-Id', '')}.{uuid.uuid4().hex}"
             with store_lock:
@@ -113,10 +128,7 @@ class Handler(BaseHTTPRequestHandler):
             with store_lock:
                 return {"ids": store.keys()}
         if self.command == "PUT":
-            size, checksum = 0, 0
-            while chunk := self.rfile.read(min(1 << 20, int(self.headers["Content-Length"]) - size)):
-                size, checksum = size + len(chunk), zlib.crc32(chunk, checksum)
-            return {"size": size, "crc32": checksum}
+            return received
         path, _, query = self.path.partition("?")
         if path == "/call":
             return call(**dict(parse_qsl(query)))
@@ -139,14 +151,18 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         if self.path == "/socket" and "Sec-WebSocket-Key" in self.headers:
             self.echo_messages()
+            self.close_connection = True
             return
+        received = self.read_body()
         try:
-            status, content = (200, self.answer()) if setting("PASSWORD") in (None, self.headers["Authorization"]) else (401, {})
+            status, content = (200, self.answer(received)) if setting("PASSWORD") in (None, self.headers["Authorization"]) else (401, {})
         except Exception as error:  # noqa: BLE001 - the user sees every failure as status 500
             status, content = 500, {"error": f"{type(error).__name__}: {error}"}
         body = json.dumps({"node": setting("NODE_NAME"), **content}).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
+        if self.close_connection:
+            self.send_header("Connection", "close")
         self.end_headers()
         self.wfile.write(body)
 

@@ -64,10 +64,6 @@ class Permission(NamedTuple):
 
 _REFRESHED = ("Secret", "Deployment", "NetworkPolicy")
 FOR_REFRESH = [Permission("patch", side, kind, without_it="`migrate refresh` is refused") for side in SIDES for kind in _REFRESHED]
-_FOR_KEPT_FILES = [
-    Permission(verb, "source", "PersistentVolumeClaim", without_it="an app can read the files that its rollback keeps")
-    for verb in ("create", "delete")
-]
 _OF_A_COPY = ("Pod", "ConfigMap", "Secret")
 FOR_TRIAL = [
     Permission(verb, side, kind, subresource=subresource, without_it="`migrate try` is refused")
@@ -119,7 +115,6 @@ def optional_permissions(context: Context) -> list[Permission]:
         *operated,
         *of_helm,
         *grants,
-        *(_FOR_KEPT_FILES if inventory_of(context).copied and inventory_of(context).strategy == ROLLING else ()),
         *((*FOR_REFRESH, *_for_trial(context)) if inventory_of(context).strategy == ROLLING else ()),
     ]
 
@@ -225,6 +220,9 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
             yield Permission("list", "target", "ResourceQuota", namespace)
         # Counts rows, saves a dump and lists files. The role of an earlier release has it only for the first two.
         yield from (Permission("create", side, "Pod", namespace, "exec", "" if is_counted else _NOT_MEASURED) for side in SIDES)
+        if inventory.copied and inventory.strategy == ROLLING:  # the role of an earlier release lacks them
+            lack = "the app can read the files that a rollback keeps"
+            yield from (Permission(verb, "source", "PersistentVolumeClaim", namespace, without_it=lack) for verb in ("create", "delete"))
         if inventory.volumes:
             kinds = ("PersistentVolumeClaim", "ReplicationSource")
             yield from (Permission("list", side, kind, namespace) for side in SIDES for kind in kinds)

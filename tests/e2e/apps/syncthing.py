@@ -7,7 +7,6 @@ from tests.e2e.site.waiting import wait_for
 
 LAPTOP = "127.0.0.1:8384"
 API_KEY = "only-for-this-test"
-MARKS = {".stfolder", ".portkey-migrate-filled"}
 
 
 def image(name):
@@ -72,12 +71,15 @@ class Users(Client):
         wait_for("the letter on K3s", lambda: "letter.txt" in self._files())
 
     def before_rollback(self):
-        letter = self.case.target.volume_folder("syncthing", "documents") / "letter.txt"
-        assert letter.exists()
-        (self._documents / letter.name).unlink()
-        wait_for("the deletion of the letter on Talos", lambda: not letter.exists())
+        """The user deletes the letter, and the mark of the move as a stray file."""
+        on_talos = self.case.target.volume_folder("syncthing", "documents")
+        names = ("letter.txt", ".portkey-migrate-filled")
+        for name in names:
+            wait_for(f"{name} on the laptop", (self._documents / name).exists)
+            (self._documents / name).unlink()
+        wait_for("their deletion on Talos", lambda: not any((on_talos / name).exists() for name in names))
 
     def exposed_files(self):
         offered = self.stored()
         wait_for("all files on the laptop", lambda: all((self._documents / name).exists() for name in offered))
-        return [file.name for file in self._documents.iterdir() if file.name not in MARKS and not file.name.startswith("note-")]
+        return [file.name for file in self._documents.iterdir() if not file.name.startswith((".stfolder", ".syncthing.note-", "note-"))]

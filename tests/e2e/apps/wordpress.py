@@ -59,6 +59,6 @@ class Users(Client):
         """A visitor asks for each file that only the rollback can have made, or that still has the old key."""
         root = self.case.source.volume_folder("wordpress", "wordpress")
         on_talos = self.case.target.volume_folder("wordpress", "wordpress")
-        paths = [file.relative_to(root) for file in root.rglob("*") if file.is_file() and file.name != ".portkey-migrate-filled"]
+        paths = [file.relative_to(root) for file in root.rglob("*") if file.is_file()]
         kept = [path for path in paths if not (on_talos / path).exists() or OLD_KEY.encode() in (root / path).read_bytes()]
         return [str(path) for path in kept if self.session.get(f"http://{self.host}/{path}", timeout=PATIENCE).ok]

@@ -103,13 +103,13 @@ class Layer:
 
 
 def whole_folder(root, *leave_out):
-    """The layers for an environment of conda-forge: this machine's C library, and the folder, which is too large to be kept in memory."""
-    glibc = Layer()
-    glibc.copy(*(f"/usr/lib/x86_64-linux-gnu/lib{name}" for name in ("dl.so.2", "m.so.6", "pthread.so.0", "rt.so.1", "util.so.1")))
+    """The layers for an environment of conda-forge: the basic libraries of this machine, and the folder, which is too large to be kept in memory."""
+    libraries = Layer()
+    libraries.copy(*(f"/usr/lib/x86_64-linux-gnu/lib{name}" for name in ("dl.so.2", "m.so.6", "pthread.so.0", "rt.so.1", "stdc++.so.6", "util.so.1")))
     with tempfile.TemporaryFile() as archive:
         patterns = [f"--exclude={pattern}" for pattern in ("usr/local/include", *leave_out)]
         subprocess.run(["tar", "--create", *patterns, "usr"], cwd=root, stdout=archive, check=True)
-        return [glibc.store(), _store("layer.v1.tar", mmap.mmap(archive.fileno(), 0))]
+        return [libraries.store(), _store("layer.v1.tar", mmap.mmap(archive.fileno(), 0))]
 
 
 def _root_layer():

@@ -25,7 +25,8 @@ def test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied(case):
 
     case.migrate("rollback app scanner --to planned -y")
     assert case.served_by("http://scanner.home.arpa/") == "attic"
-    assert names(source, "/api/v1/namespaces/scanner/persistentvolumeclaims") == set()
+    assert names(source, "/api/v1/namespaces/scanner/persistentvolumeclaims") == {"pm-kept-scanner-var-scans"}
+    assert [*source.volume_folder("scanner", "pm-kept-scanner-var-scans").glob("*/scanner.db*")]
     case.migrate("rollback app gallery --to planned -y")
     assert "pictures" not in names(target, "/api/v1/persistentvolumes")
     assert {file.name for file in pictures.iterdir()} == {"gallery", "scanner"}

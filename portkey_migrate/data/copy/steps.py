@@ -37,6 +37,7 @@ from portkey_migrate.data.copy.copy_pods import STORED_IN
 from portkey_migrate.data.copy.kept_files import KeptFiles
 from portkey_migrate.data.copy.store import CLAIM, IF_IT_EXISTS, PREFERRED, REQUIRED, folders_of_app, store_of
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
+from portkey_migrate.data.copy.volume_copy.tree import WORK
 from portkey_migrate.data.volumes.claims import MakeClaim, spec_of_copy
 from portkey_migrate.journal import kept_files
 from portkey_migrate.systems.kube import kube_of
@@ -342,7 +343,9 @@ class CopyVolume(_OfPass):
         if reason == NO_ROOM_TO_KEEP and self.copies_back:
             return ". Free some room on K3s, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
         if reason == KEPT_IS_MISSING:
-            return f". It was in claim {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` has named"
+            where = f". It was in claim {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` has named"
+            way_out = f". If that is gone, delete the folder {WORK} of the volume, which then keeps a mix of old and new files"
+            return where if self.copies_back else where + way_out
         if reason in ("no-room", NO_ROOM_TO_KEEP):
             size = f"`volumes: {{{self.namespace}/{self.claim}: {{size: …}}}}` in phases/apps.yaml"
             return ". Enlarge the volume on K3s" if self.copies_back else f". Free some room on Talos, or give the copy another size: {size}"

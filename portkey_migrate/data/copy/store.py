@@ -80,9 +80,11 @@ class Store:
     def content(self) -> Fields:
         """The fields of a new store. On Talos it ends with the app's volume, which a rollback to `planned` deletes."""
         fields = dict(flatten(self._spec(), "spec"))
-        volume = value_at(self.kube.read(self.claim).object, "spec.volumeName") if self.claim.system == "target" else None
-        if volume and (uid := self.kube.read(Ref("target", "PersistentVolume", "", volume)).uid):
-            fields[OWNERS] = [{"apiVersion": "v1", "kind": "PersistentVolume", "name": volume, "uid": uid}]
+        if self.claim.system == "target":
+            volume = value_at(self.kube.read(self.claim).object, "spec.volumeName")
+            owner = Ref("target", "PersistentVolume", "", volume) if volume else self.claim  # a retained volume outlives its claim
+            if uid := self.kube.read(owner).uid:
+                fields[OWNERS] = [{"apiVersion": "v1", "kind": owner.kind, "name": owner.name, "uid": uid}]
         return fields
 
     def _spec(self) -> dict[str, Any]:

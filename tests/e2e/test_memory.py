@@ -76,7 +76,7 @@ def test_data_gets_a_claim_and_moves_with_all_its_keys(servers):
     case = servers
     with losing_no_key(case, BASKET):
         assert "give basket `method: copy`" in case.migrate("advance app basket -y", status=BLOCKED)
-        shell(case, f"HOME=/missing {remedy(case, 'advance app basket -y')}", status=2)
+        shell(case, f"HOME=/dev/null {remedy(case, 'advance app basket -y')}", status=2)  # the file cannot be written
         assert send(case, BASKET, "SET after-a-failure 1") == "+OK"
         give_a_claim(case, "advance app basket -y")
         case.source.kubectl("rollout", "status", "--namespace=basket", "statefulset/valkey")
@@ -98,6 +98,7 @@ def test_cache_is_counted_in_the_question_and_comes_back_as_data(servers):
         give_a_claim(case, "rollback app jobs -y")
         case.edit("apps.yaml", {"apps": {"jobs": {"in-memory": {"redis": "cache"}}}})
         assert re.search(r"\d+ keys of jobs/redis", case.migrate("rollback app jobs", answer=lambda _: "y"))
+    case.migrate("advance app jobs --to protected -y", status=BLOCKED)  # what was prepared has no claim
     assert not [file for file in case.folder.rglob("*") if file.is_file() and b":canary@" in file.read_bytes()]
 
 
@@ -126,7 +127,7 @@ def test_servers_are_asked_however_they_are_set_up(case):
     for keys, (container, client) in enumerate(clients.items(), 1):
         in_pod("ways/ways", container, f"{client} -n 3 mset {' '.join(f'k{number} 1' for number in range(keys))}")
     result = result_of(case, "ways")
-    assert sorted(re.findall(r"(\w+) keys? of ways/ways", result["message"])) == [*"12345"], result
+    assert sorted(re.findall(r"(\w+) keys? of ways/ways", result["why"])) == [*"12345"], result
 
     shell(case, remedy(case, "advance app saving -y"))
     in_pod("saving/redis", "redis", "redis-cli set a 1")

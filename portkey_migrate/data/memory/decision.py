@@ -60,7 +60,7 @@ def how_to_decide(servers: Sequence[Server]) -> list[Fix]:
 def refusal(context: Context, server: Server) -> CheckResult:
     """It also refuses a server without keys, because a queue can get one at any moment."""
     container = server.container
-    what = f"{server} would end with its Pod, and so would each new one: {server.loss}"
+    what = f"{server} would be lost, with all that clients add: {server.loss}"
     give_up: list[str | Fix]
     if app := _app_of(context, server):
         give_up = [f"To let the Pod end as it is, set for {app} in phases/apps.yaml:", *file_lines(f"in-memory: {{{container.workload}: {CACHE}}}")]
@@ -92,7 +92,7 @@ def _way_to_keep(context: Context, server: Server) -> list[str | Fix]:
 
 def _after_the_mount(context: Context, server: Server) -> str:
     if server.container.side == "target":
-        return "Then K3s starts with the keys, and the Pod on Talos may end."
+        return "Then let the Pod on Talos end, as follows: K3s starts with the keys in the claim."
     app = _app_of(context, server)
     if not app:
         return ""

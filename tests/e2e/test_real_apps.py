@@ -15,7 +15,7 @@ from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site.waiting import wait_for
 
 #: Home Assistant moves before Mosquitto, and Node-RED after it, so that calls cross in both directions.
-APPS = ("ntfy", "wordpress", "syncthing", "home-assistant", "mosquitto", "node-red", "redis", "mongodb", "dnsmasq", "prometheus")
+APPS = ("wordpress", "redis", "dnsmasq", "home-assistant", "mosquitto", "node-red", "prometheus", "syncthing", "mongodb", "ntfy")
 
 
 def chosen_apps():
@@ -71,7 +71,8 @@ def move_for_good(home, client):
 
 
 def finish(home):
-    home.case.migrate("guard")
+    if home.case.start("guard").wait():
+        home.faults.append("`migrate guard` reports a problem, although all apps work")
     home.change_dns()
     assert any("Next, to end the migration: migrate finish" in do(home.case, "advance") for _ in range(15))
     do(home.case, "finish")

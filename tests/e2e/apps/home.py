@@ -84,9 +84,12 @@ class Home:
         failed = [answer for answer in answers if answer.status != 200]
         lengths = ", ".join(f"{end - start:.0f} s" for start, end in downtimes)
         say(f"{client.name}: {len(client.acknowledged)} writes, {len(failed)} of {len(answers)} requests failed, downtimes: {lengths}")
+        for answer in failed[:20]:
+            sent = time.strftime("%T", time.localtime(answer.sent))
+            say(f"sent at {sent}, failed {answer.ended - answer.sent:.1f} s later: {answer.content['error']}")
         unusual = [answer for answer in failed if not client.fails_at_any_restart(answer.content["error"])]
         if wrong := unexcused(unusual, [Outage(start, end, self.case.connection_wait) for start, end in downtimes]):
-            self.add_fault(client, f"{len(wrong)} requests failed, first {wrong[:8]}. Announced: {downtimes}")
+            self.add_fault(client, f"{len(wrong)} requests failed that should not")
 
     def all_faults(self):
         return [*self.faults, *(f"two writers: {first} and {second}" for first, second in self._witness.conflicts)]

@@ -31,7 +31,8 @@ class Users(Client):
     def connect(self, stack):
         computer = self.case.site.computer
         command = [programs.app_folder("syncthing") / "usr/local/bin/syncthing", "--no-browser", "--no-upgrade", f"--gui-address={LAPTOP}"]
-        computer.start("syncthing", command, {"HOME": str(self.case.home), "STGUIAPIKEY": API_KEY})
+        # Without STMONITORED, Syncthing starts a second process in a group of its own, which the stop would miss.
+        computer.start("syncthing", command, {"HOME": str(self.case.home), "STGUIAPIKEY": API_KEY, "STMONITORED": "1"})
         stack.callback(computer.stop, "syncthing")
         of_laptop = self._device(LAPTOP)
         if not self.ask("GET", "/rest/config/folders", host=LAPTOP).json():

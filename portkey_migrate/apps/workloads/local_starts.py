@@ -33,7 +33,7 @@ _RECORDED_BY = {"source": "starts-need-no-registry", "target": "target-can-run-t
 
 class _OfTemplate(Step):
     on_rollback = OnRollback.NOTHING  # a rollback has its own `RestoreOwnImages`, which goes by the objects
-    retry = Retry.IN_PARTS_WITH_PAUSES
+    retry = Retry.IN_PARTS
     side: Side
     workload: str  # its kind
     namespace: str

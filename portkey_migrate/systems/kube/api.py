@@ -199,8 +199,7 @@ class Kube(KubeQuestions, ContainerLogs):
             self._write(ref, "PATCH", self.kind(patched).path(ref.namespace, name), body, headers)
             return ""
         if ref.kind == template.KIND:
-            request = template.request(change, seen)
-            self._write(ref, request.method, self.kind(request.kind).path(ref.namespace, request.name), request.body, headers)
+            self._send_template(change, seen, headers)
             return ""
         kind = self.kind("Application" if ref.kind == "Operation" else ref.kind)
         path = kind.path(ref.namespace, ref.name)
@@ -221,6 +220,15 @@ class Kube(KubeQuestions, ContainerLogs):
                 options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": seen.uid}, "propagationPolicy": "Background"}
                 self._write(ref, "DELETE", path, options, headers)
         return ""
+
+    def _send_template(self, change: Change, seen: Observation, headers: Mapping[str, str]) -> None:
+        ref = change.ref
+        try:
+            request = template.request(change, seen)
+        except Conflict:
+            self._clock.sleep(template.FOR_A_CONTROLLER)
+            raise
+        self._write(ref, request.method, self.kind(request.kind).path(ref.namespace, request.name), request.body, headers)
 
     def manual_commands(self, change: Change) -> kubectl_commands.Commands:
         if change.ref.kind == "Drain":

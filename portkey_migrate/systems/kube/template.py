@@ -36,6 +36,8 @@ OWN, LOCAL, _RETURNING = "own", "local", "returning"
 REPLACEMENTS, KEY = "replacements", "key"
 #: The field of the object that has the workload.
 WORKLOAD = "workload"
+#: Seconds in which a controller usually answers a change.
+FOR_A_CONTROLLER = 0.3
 
 #: It is a label, because a Deployment would leave an annotation in its ReplicaSet.
 _IS_RETURNING = f"metadata.labels.{escape_key('portkey-migrate.io/rollouts-suspended')}"

@@ -188,10 +188,18 @@ def of_pods(secret: Step, workload: MakeRelay | MakeEntrance, context: Context) 
     if isinstance(workload, MakeRelay) and not _has_ports_and_labels(template, workload.relay):
         problem = "has other ports or labels than the app"
     has_program = contains(template["spec"]["containers"][0], {key: pod["containers"][0][key] for key in ("image", "command")})
-    if problem or not has_program or value_at(found, _USUAL_REPLICAS) or not renewal.first_change(observed, context).is_noop:
+    is_unfinished = value_at(found, _USUAL_REPLICAS) or (isinstance(workload, MakeRelay) and has_kept_old_pods(found, own_pods(context, ref)))
+    if problem or not has_program or is_unfinished or not renewal.first_change(observed, context).is_noop:
         pods = value_at(found, REPLICAS) and (int(value_at(found, _USUAL_REPLICAS) or 0) or value_at(found, REPLICAS))  # a stopped relay stays so
         steps = [Update(ref, {_USUAL_REPLICAS: str(pods)}), renewal, *_replacement(workload, template, pod, pods, context)]
         yield Outdated(f"{ref} {problem or 'has other settings than a new one'}", steps, is_wrong=bool(problem))
+
+
+def has_kept_old_pods(replica_set: Manifest, pods: Sequence[Manifest]) -> bool:
+    """Whether a ReplicaSet has ended new Pods in place of old ones, which still run with an earlier configuration."""
+    staying = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
+    new = [pod for pod in staying if value_at(pod, COST) == value_at(replica_set, f"spec.template.{COST}")]
+    return len(new) < min(len(staying), int(value_at(replica_set, REPLICAS) or 0))
 
 
 def _replacement(workload: MakeRelay | MakeEntrance, template: Fields, pod: Fields, pods: int, context: Context) -> Iterator[Step]:

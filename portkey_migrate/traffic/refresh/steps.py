@@ -63,8 +63,13 @@ class StartNewPods(Update):
         return self.template or {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        new = [pod for pod in own_pods(context, self.object) if value_at(pod, COST) == (self.fields or {})[f"spec.template.{COST}"]]
+        pods = own_pods(context, self.object)
+        new = [pod for pod in pods if value_at(pod, COST) == (self.fields or {})[f"spec.template.{COST}"]]
         if change.after is None or sum(map(is_ready, new)) >= self.pods:
+            # A ReplicaSet first ends the Pods that it has not seen ready, whatever their cost.
+            shrinking = context.get(self.object).object if self.object.kind == "ReplicaSet" else None
+            if shrinking is not None and (value_at(shrinking, "status.readyReplicas") or 0) < sum(map(is_ready, pods)):
+                return not_yet("the ReplicaSet has not counted its new Pods", self.object, "Pods to be ready")
             return ok("the new Pods are ready")
         (why, commands), watch = explain(context, self.object, new), Ref(self.object.system, "Pod", self.object.namespace, "")
         return not_yet(why or "the new Pods are not ready", watch, "Pods to be ready").changed(fix=commands)

@@ -54,7 +54,7 @@ def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark
 
     assert seen_by_app(fetcher.source) == ["config", "fetched", "ids"]
     assert STORE in fetcher.migrate("status app fetcher")
-    assert "pm-kept" not in fetcher.migrate("inventory -o json")
+    assert '"assignment": "unassigned"' not in fetcher.migrate("inventory -o json")
     fetcher.migrate("advance app fetcher --to committed -y")
     assert fetcher.faults() == []
     fetcher.site.set_address("fetcher.home.arpa", fetcher.target.machine.address)

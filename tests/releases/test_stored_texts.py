@@ -11,6 +11,7 @@ def test_reasons_of_rollbacks_are_not_reworded():
         "requested by the operator, who has stated that Talos is off": "WITHOUT_TALOS",
         "requested by the operator, who has declined the copy back": "WITHOUT_COPY",
         "requested by the operator, who has given up the files that the copy back replaces": "OVERWRITES",
+        "requested by the operator, who lets the app see the files that the copy back replaces": "KEEPS_IN_VOLUME",
         "completes the rollback that was made while Talos was off": "COMPLETES",
         "restores K3s from the snapshots of its VMs": "RESTORES",
         "K3s was restored from snapshots": "REWINDS",

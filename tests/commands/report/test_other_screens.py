@@ -50,7 +50,7 @@ def test_plan_screen_marks_the_switchover(clusters: Clusters, width: int, output
         entry=lambda _: APP,
         context=lambda _: clusters.context(),
         journal=SimpleNamespace(transitions=lambda _: []),
-        plan=SimpleNamespace(hash="0" * 64, connection_wait=30.0),
+        plan=SimpleNamespace(hash="0" * 64, connection_wait=30.0, entry=lambda _: APP),
     )
     page = PlanPreview(preview(subjects, "app/speedtest"))
     check_golden(f"plan-{width}.txt", formats.render(page, output, Terminal(width)))

@@ -110,7 +110,7 @@ def test_next_app_waits_for_the_soak_and_for_its_window(page_of: Callable[..., T
     page = page_of("soak")
     assert [(one.app, page.when(one)) for one in page.users.next[:2]] == [
         ("home-automation", "Not before Mon 8 Feb, 10:00"),
-        ("zerotier", "Not before Sat 6 Feb, 14:02"),
+        ("zerotier", "Not before Sat 6 Feb, 14:03"),
     ]
 
 

@@ -83,7 +83,7 @@ def rollbacks(method):
     forward, back = recipe(method)
     for length in range(len(forward) + 1):
         begun = [item for item in forward[:length] if isinstance(item, Step)]
-        changes = dict.fromkeys((step.name for step in begun), SimpleNamespace())
+        changes = dict.fromkeys((step.name for step in begun), SimpleNamespace(is_noop=False))
         yield states(begun)[-1], list(recipes.applicable(back, changes, switchover_attempted=any(step.switchover for step in begun)))
 
 

@@ -11,9 +11,7 @@ from tests.e2e.judge.users import Answer
 from tests.e2e.site.waiting import Repeated
 
 PATIENCE = 240  # seconds; a request can wait for a whole downtime
-#: The seconds between two writes of a user while the app moves, and while other apps do.
-BUSY_PAUSE = 0.5
-IDLE_PAUSE = 15
+IDLE_PAUSE = 15  # seconds between two writes of a user while other apps move
 
 
 class Client:
@@ -22,6 +20,7 @@ class Client:
     host: str
     needs = ()  # the other apps that this app calls
     users = 1  # each waits for its answer before its next write
+    pause = 0.5  # seconds between two writes of a user while this app moves
 
     def __init__(self, name, case):
         self.name = name
@@ -64,13 +63,13 @@ class Client:
         self.connect(self._running)
         for _ in range(self.users):
             turns = count()
-            self._running.callback(Repeated(lambda turns=turns: self._take_turn(next(turns)), BUSY_PAUSE).stop)
+            self._running.callback(Repeated(lambda turns=turns: self._take_turn(next(turns)), self.pause).stop)
 
     def stop(self):
         self._running.close()
 
     def _take_turn(self, turn):
-        if not self.is_busy and turn % round(IDLE_PAUSE / BUSY_PAUSE):
+        if not self.is_busy and turn % round(IDLE_PAUSE / self.pause):
             return
         sent = time.time()
         try:

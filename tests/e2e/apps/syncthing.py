@@ -21,6 +21,7 @@ class Users(Client):
     """A file of the laptop counts as acknowledged when the app has it."""
 
     host = "sync.home.arpa"
+    pause = 2  # Syncthing fetches nothing until its peer has been quiet for a second
 
     def set_up(self):
         self._documents = self.case.home / "documents"

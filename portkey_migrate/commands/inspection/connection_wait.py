@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.workloads.slow_ends import sleep_before_stop
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.core.model import value_at
@@ -41,7 +42,7 @@ def _seconds_to_restart(assignment: Assignment, workload: ObjectKey) -> float:
     """The stop and the start of a workload. The delays of its probes count too, because a Pod may no longer show how long its start took."""
     if workload.kind == "CronJob":
         return 0.0
-    containers = []
+    containers: list[Object] = []
     for template in assignment.pods_of(workload):
         containers += template.spec.get("containers") or ()
     pods = [assignment.objects[key] for key in assignment.index.children.get(workload, ()) if key.kind == "Pod"]

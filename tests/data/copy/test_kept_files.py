@@ -21,7 +21,7 @@ from portkey_migrate.data.copy.copy_pods import _replacement_by_hand
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.copy.store import CLAIM, NO_STORE
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves.finish.discovery import kept_files
+from portkey_migrate.moves.finish.discovery import kept_files, stores
 from portkey_migrate.moves.rollback.copies_back import copy_back, exposures, keeping_in_volumes
 from portkey_migrate.moves.stored_items import to_data
 from tests.data.copy.test_copies import BACK, DONE, FORWARD, TIMED, Home
@@ -149,6 +149,15 @@ def test_store_is_deleted_only_if_its_writer_has_left_it_empty(home, phase, is_e
     k3s.log = [json.dumps({"store_is_empty": is_empty})]
     home.copies.send(Pass(APP, APP, "target", "last").removal(HELPERS), Observation(None), "3.2#1")
     assert (STORE in k3s.objects) == stays
+
+
+def test_finish_finds_the_store_on_its_own_cluster_while_it_exists(home):
+    rows = [SimpleNamespace(item=to_data(BACK), change=home.start(BACK), result=ok(**{LEFTOVER: "/store"}))]
+    context = home.context()
+    context.migration = SimpleNamespace(sent_rows=lambda: rows)
+    assert (stores(context, "source"), stores(context, "target"), kept_files(context)) == ([STORE], [], [])
+    del home.clusters["source"].objects[STORE]
+    assert stores(context.refresh(), "source") == []
 
 
 def test_archive_of_an_earlier_release_is_named_until_a_copy_finds_it_gone(home):

@@ -16,12 +16,14 @@ from tests.e2e.site.waiting import wait_for
 
 #: Home Assistant moves before Mosquitto, and Node-RED after it, so that calls cross in both directions.
 APPS = ("wordpress", "redis", "dnsmasq", "home-assistant", "mosquitto", "node-red", "prometheus", "syncthing", "mongodb", "ntfy")
+#: A sample ends after the rollbacks, which halves its time. Its other migrations go on to `migrate finish`.
+IS_SAMPLE = bool(os.environ.get("SAMPLE"))
 
 
 def chosen_apps():
     if names := os.environ.get("APPS"):
         return names.split(",")
-    return IN_EACH_SAMPLE if os.environ.get("SAMPLE") else APPS
+    return IN_EACH_SAMPLE if IS_SAMPLE else APPS
 
 
 @pytest.fixture
@@ -71,6 +73,7 @@ def move_for_good(home, client):
 
 
 def finish(home):
+    assert {app["state"] for app in home.case.reports.apps().values()} == {"committed"}, "\n".join(home.all_faults())
     if home.case.start("guard").wait():
         home.faults.append("`migrate guard` reports a problem, although all apps work")
     home.change_dns()
@@ -80,6 +83,7 @@ def finish(home):
         with home.attending(client):
             home.check_writes(client, "at the end")
         home.check_requests(client)
+    wait_for("the end of all that is temporary", lambda: not home.case.target.objects_of_migrate())
 
 
 @pytest.mark.timeout(3 * 3600)
@@ -92,13 +96,13 @@ def test_real_apps_move_and_come_back_without_a_lost_write_or_a_failed_request(h
         with home.attending(client):
             trials[name] = move(home, client)
             roll_back(home, client)
-            move_for_good(home, client)
+            if not IS_SAMPLE:
+                move_for_good(home, client)
         home.check_requests(client)
     say(f"trials: {trials}")
-    assert {app["state"] for app in case.reports.apps().values()} == {"committed"}, "\n".join(home.all_faults())
-    finish(home)
+    if not IS_SAMPLE:
+        finish(home)
 
     assert not home.all_faults(), "\n".join(home.all_faults())
     if case.target.has_cilium:  # no other network of the site can isolate a trial
         assert list(trials.values()).count("passed") >= 0.9 * len(trials), trials
-    wait_for("the end of all that is temporary", lambda: not case.target.objects_of_migrate())

@@ -10,6 +10,8 @@ from tests.e2e.judge import Outage, announced_downtimes, unexcused
 from tests.e2e.judge.witness import Witness
 from tests.e2e.site.waiting import wait_for
 
+LOADING = 60  # seconds for which an app that is ready may still be loading its parts
+
 
 def say(text):
     print(f"== {time.strftime('%T')} {text}", flush=True)  # noqa: T201 - pytest shows it
@@ -87,7 +89,8 @@ class Home:
         for answer in failed[:20]:
             sent = time.strftime("%T", time.localtime(answer.sent))
             say(f"sent at {sent}, failed {answer.ended - answer.sent:.1f} s later: {answer.content['error']}")
-        unusual = [answer for answer in failed if not client.fails_at_any_restart(answer.content["error"])]
+        far_from_a_start = unexcused(failed, [Outage(start, end + LOADING) for start, end in downtimes])
+        unusual = [answer for answer in failed if answer in far_from_a_start or not client.fails_at_any_restart(answer.content["error"])]
         if wrong := unexcused(unusual, [Outage(start, end, self.case.connection_wait) for start, end in downtimes]):
             self.add_fault(client, f"{len(wrong)} requests failed that should not")
 

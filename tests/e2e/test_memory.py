@@ -49,10 +49,10 @@ def losing_no_key(case, port):
     assert send(case, port, f"EXISTS {' '.join(acknowledged)}") == f":{len(acknowledged)}"
 
 
-def shell(case, command, status=0):
+def shell(case, command):
     ended = subprocess.run(["sh", "-c", command], cwd=case.home, env=case.environment, capture_output=True, text=True, check=False)
     print(f"$ {command}\n{ended.stdout}{ended.stderr}")  # noqa: T201 - pytest shows it
-    assert ended.returncode == status
+    assert ended.returncode == 0
     return ended.stdout
 
 
@@ -76,7 +76,9 @@ def test_data_gets_a_claim_and_moves_with_all_its_keys(servers):
     case = servers
     with losing_no_key(case, BASKET):
         assert "give basket `method: copy`" in case.migrate("advance app basket -y", status=BLOCKED)
-        shell(case, f"HOME=/dev/null {remedy(case, 'advance app basket -y')}", status=2)  # the file cannot be written
+        broken_home = case.home / "link"
+        broken_home.symlink_to("nowhere")
+        assert "created" in shell(case, f"! HOME={broken_home} {remedy(case, 'advance app basket -y')}")  # it fails to write the file
         assert send(case, BASKET, "SET after-a-failure 1") == "+OK"
         give_a_claim(case, "advance app basket -y")
         case.source.kubectl("rollout", "status", "--namespace=basket", "statefulset/valkey")

@@ -76,7 +76,7 @@ def how_to_accept(app: App) -> FileEdit:
 def _refusal(run: TrialRun, app: App, failure: TrialResult, obstacle: str, logs: Sequence[LogExcerpt]) -> Blocked:
     """`obstacle`: why the trial could not be repeated; "" if it has just failed."""
     why = " ".join([*failure.sentences, *([f"It could not be tried again: {obstacle}."] if obstacle else [])])
-    hints = [Hint(f"migrate advance {arguments(run.app)}", "after either")]
+    hints = [Hint(f"migrate advance {arguments(run.app)}", "afterwards")]
     if not obstacle:
         hints.append(Hint(f"migrate try {arguments(run.app)} --keep", "to look at it"))
     return Blocked(

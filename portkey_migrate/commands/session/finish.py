@@ -20,6 +20,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, Usage
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import AppInventory, NodeInventory, Ref
+from portkey_migrate.core.model.kept_files import exposed
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
@@ -28,7 +29,6 @@ from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.journal import file, outages, state_files
-from portkey_migrate.journal.kept_files import exposed
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.comparison import Record, compare

@@ -12,12 +12,12 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.cluster.workloads import claims_of_pods
 from portkey_migrate.core.model import CLUSTERS, Fields, Ref, value_at
+from portkey_migrate.core.model.kept_files import with_large_files
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.data.copy.copy_pods import KEPT_IN, STORED_IN, deletion_of_kept, run_by_hand
 from portkey_migrate.data.copy.store import Store, folders_of_app, store_of
-from portkey_migrate.journal.kept_files import with_large_files
 from portkey_migrate.systems.kube import kube_of
 
 

@@ -12,7 +12,7 @@ from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, kept_files, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
@@ -39,7 +39,6 @@ from portkey_migrate.data.copy.store import CLAIM, IF_IT_EXISTS, PREFERRED, REQU
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.data.copy.volume_copy.tree import WORK
 from portkey_migrate.data.volumes.claims import MakeClaim, spec_of_copy
-from portkey_migrate.journal import kept_files
 from portkey_migrate.systems.kube import kube_of
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import ENTRANCE, MADE_BY_FIELD, STAND_IN_FIELD, fence_label, is_relay, lineage_of
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.model import Ref, Task, value_at
+from portkey_migrate.core.model.kept_files import Exposed, exposed
 from portkey_migrate.core.model.results import LEFTOVER
 from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.steps import Step
@@ -27,7 +28,6 @@ from portkey_migrate.data.copy.store import store_of
 from portkey_migrate.data.databases.dumps import TryDump
 from portkey_migrate.data.exports import repository
 from portkey_migrate.data.volumes.retention import OWN_POLICY, RestorePolicy, has_its_claim
-from portkey_migrate.journal.kept_files import Exposed, exposed
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.machines.proxmox.devices import DeleteK3sEfiDisk
 from portkey_migrate.machines.proxmox.steps import DeleteK3sDisk

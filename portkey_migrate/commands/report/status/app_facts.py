@@ -13,10 +13,11 @@ from portkey_migrate.commands.report.status import serving
 from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_node
 from portkey_migrate.core import text as core_text
 from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.model import kept_files
 from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.text import duration, listed
-from portkey_migrate.journal import kept_files, outages
+from portkey_migrate.journal import outages
 
 WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
 

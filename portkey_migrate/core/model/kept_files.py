@@ -1,4 +1,4 @@
-"""What the journal knows of kept files that lie in the volumes of apps. It must be fast to import, because `migrate status` uses it."""
+"""What the results of copies say about kept files that lie in the volumes of apps. It must be fast to import, because `migrate status` uses it."""
 
 from __future__ import annotations
 

@@ -51,11 +51,11 @@ def write_plan(case):
 
 
 def move(home, client):
-    """Returns the result of the trial."""
+    """Returns whether the app has passed its trial."""
     client.before_move()
-    do(home.case, f"advance app {client.name} --to protected")
+    output = do(home.case, f"advance app {client.name} --to protected")
     home.check_writes(client, "in the move")
-    return home.case.reports.apps()[client.name].get("trial", {}).get("result")
+    return f"The trial of app/{client.name} passed" in output
 
 
 def roll_back(home, client):
@@ -99,10 +99,10 @@ def test_real_apps_move_and_come_back_without_a_lost_write_or_a_failed_request(h
             if not IS_SAMPLE:
                 move_for_good(home, client)
         home.check_requests(client)
-    say(f"trials: {trials}")
+    say(f"passed their trial: {trials}")
     if not IS_SAMPLE:
         finish(home)
 
     assert not home.all_faults(), "\n".join(home.all_faults())
     if case.target.has_cilium:  # no other network of the site can isolate a trial
-        assert list(trials.values()).count("passed") >= 0.9 * len(trials), trials
+        assert sum(trials.values()) >= 0.9 * len(trials), trials

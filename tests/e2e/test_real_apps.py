@@ -86,6 +86,8 @@ def finish(home):
     wait_for("the end of all that is temporary", lambda: not home.case.target.objects_of_migrate())
 
 
+# paho leaves its socket open when the handshake of a WebSocket times out, as it does in a downtime.
+@pytest.mark.filterwarnings("ignore:unclosed <socket.socket:ResourceWarning:paho.mqtt.client")
 @pytest.mark.timeout(3 * 3600)
 def test_real_apps_move_and_come_back_without_a_lost_write_or_a_failed_request(home):
     case = home.case

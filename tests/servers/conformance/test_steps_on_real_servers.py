@@ -54,6 +54,7 @@ from tests.servers.conformance.kubelet import AdminClient, Kubelet
 LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point", "add-stand-ins"})
 LEFT_OUT |= {"keep-connections"}  # it changes nothing on a cluster without Cilium
 LEFT_OUT |= {"placeholder", "end-placeholder"}  # they are for real kubelets, and the second takes the first back
+LEFT_OUT |= {"local-images", "own-images"}  # the same holds for these, which tests/e2e/test_registry.py runs
 #: Objects that follow from others, and objects that a controller creates in each namespace.
 DERIVED = frozenset({"Event", "Pod", "ReplicaSet", "Lease", "EndpointSlice", "Endpoints"})
 DEFAULT_OBJECTS = frozenset({("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")})
@@ -271,6 +272,7 @@ def test_each_step_is_done_and_undone_on_real_servers(engine_run: EngineRun, sid
     assert min(counts.values()) >= 5, counts  # proves that the objects are found while they exist
 
     rows, first = rollback_rows(METHOD, APP, engine_run.inventory, "planned", engine_run.begun())
+    rows = [row for row in rows if row.item["step"]["kind"] not in LEFT_OUT]  # each rollback that starts an app gets some of them
     backward = engine_run.begin("prepared", "planned", rows, of=first)
     undone_steps = []
 

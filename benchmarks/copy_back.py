@@ -60,7 +60,7 @@ def last_passes(work: Path, write: Callable[[], None], rounds: int) -> tuple[lis
         for number in range(rounds):
             order = (today, earlier) if number % 2 else (earlier, today)
             write()
-            time.sleep(AT_REST)
+            time.sleep(AT_REST)  # the copier takes a file that has just changed for one in use
             for copy in order:
                 copy.send("early", keep=f"back-{number}")
             write()

@@ -49,7 +49,7 @@ def digests(cluster):
 
 def assert_no_pod_is_replaced(cluster):
     """A Pod that a controller makes from the restored template has the policy Always."""
-    time.sleep(5)
+    time.sleep(5)  # no event shows that a controller does nothing; a slow one cannot fail the test
     assert [pod["spec"]["containers"][0]["imagePullPolicy"] for pod in pods(cluster)] == ["IfNotPresent"] * 4
     assert not any("deletionTimestamp" in pod["metadata"] for pod in pods(cluster))
 

@@ -1,4 +1,4 @@
-"""Lets an app start in a downtime without a registry, which can be down, or have no address while the home's DNS server is.
+"""Lets an app start in a downtime without a registry, which can be down. While the home's DNS server moves, its name does not resolve.
 
 For this one start, a workload names the images that its nodes have. Then it gets its own template back, and keeps its Pods.
 """

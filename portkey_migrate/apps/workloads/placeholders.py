@@ -15,7 +15,7 @@ from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused,
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
-from portkey_migrate.core.cluster.workloads import claims_of_pods, pod_template_labels
+from portkey_migrate.core.cluster.workloads import claims_of_pods, containers_of, pod_spec, pod_template_labels
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, escape_key, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -143,7 +143,8 @@ class PullImages(MakePlaceholder):
         if pod is None or _has_its_images(pod):
             return super().verify(change, context)
         problem = _problem_of(pod, change.ref, context)
-        if ("ErrImagePull" in problem or "ImagePullBackOff" in problem) and self._serves_on_talos(context):
+        cannot_pull = "ErrImagePull" in problem or "ImagePullBackOff" in problem
+        if cannot_pull and self._serves_on_talos(context) and self._still_needs_its_images(change, context):
             return self._failed_pull(change.ref, problem, context)
         if problem or context.seconds_since(f"pulls of {context.key}") > _LONGEST_PULL:
             return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not ended'}")
@@ -154,6 +155,12 @@ class PullImages(MakePlaceholder):
         if self.workload == "CronJob" or "target" not in context.identity:
             return False
         return any(map(is_ready, context.pods(Ref("target", self.workload, self.namespace, self.member))))
+
+    def _still_needs_its_images(self, change: Change, context: Context) -> bool:
+        """A repeated rollback sends the recorded placeholder, also after the owner has given the workload another image."""
+        workload = context.get(Ref(self.side, self.workload, self.namespace, self.member)).object
+        needed = {container["image"] for container in containers_of(pod_spec(self.workload, workload))}
+        return all(container["image"] in needed for container in change.sent_only.get("spec.containers", ()))
 
     def _failed_pull(self, pod: Ref, problem: str, context: Context) -> CheckResult:
         """The kubelet waits up to five minutes between two pulls, so the remedy has the rollback create a new placeholder."""

@@ -10,6 +10,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.workloads.slow_ends import sleep_before_stop
 from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.relays import DEFAULT_WAIT, LONGEST_WAIT
@@ -47,7 +48,7 @@ def _seconds_to_restart(assignment: Assignment, workload: ObjectKey) -> float:
         containers += template.spec.get("containers") or ()
     pods = [assignment.objects[key] for key in assignment.index.children.get(workload, ()) if key.kind == "Pod"]
     start = max([seconds_to_start(pods) or 0.0, *map(_delay_of_probes, containers)])
-    stop = PROMOTION if workload.kind == "Cluster.postgresql.cnpg.io" else _STOP
+    stop = PROMOTION if workload.kind == POSTGRES_CLUSTER else _STOP
     return max(map(sleep_before_stop, containers), default=0) + stop + start
 
 

@@ -33,7 +33,8 @@ KIND = "Template"
 IMAGES = "images"
 OWN, LOCAL, _RETURNING = "own", "local", "returning"
 #: What a change to `local` sends with it: the arguments of `local_template`.
-REPLACEMENTS, KEY = "replacements", "key"
+REPLACEMENTS = "replacements"
+KEY = "key"
 #: The field of the object that has the workload.
 WORKLOAD = "workload"
 #: Seconds in which a controller usually answers a change.

@@ -121,3 +121,18 @@ def test_imported_image_is_compared_by_its_id(clusters, on_talos, verdict):
 def test_placeholder_without_room_on_k3s_does_not_stop_a_rollback(clusters):
     step = PullImages("source", "again", "Deployment", NAME, NAME, 0)
     assert step.verify(create(clusters, NO_ROOM, step, node=""), clusters.context()).verdict == "warn"
+
+
+def test_failed_pull_stops_a_rollback_until_the_workload_has_another_image(clusters, monkeypatch):
+    monkeypatch.setattr(PullImages, "_serves_on_talos", lambda *_: True)
+    clusters.source.kubectl = lambda: "kubectl --context k3s"
+    step = PullImages("source", "again", "Deployment", NAME, NAME, 0)
+    on_k3s = clusters.source.get("Deployment")["spec"]["template"]["spec"]["containers"][0]
+    failed = {"name": on_k3s["name"], "state": {"waiting": {"reason": "ImagePullBackOff", "message": "not found"}}}
+    change = create(clusters, {"containerStatuses": [failed]}, step)
+    context = clusters.context()
+    assert step.verify(change, context).verdict == "not-yet"
+    clusters.clock.sleep(30)
+    assert step.verify(change, context).verdict == "block"
+    on_k3s["image"] = "another:1"
+    assert step.verify(change, context.refresh()).verdict == "warn"

@@ -23,7 +23,11 @@ from .tree import ROOT, Metadata
 
 class Session:
     def __init__(self, channel: Channel, index: Index, request: Request, found_mark: str, places: Places) -> None:
-        self._channel, self._index, self._request, self._found_mark, self._places = channel, index, request, found_mark, places
+        self._channel = channel
+        self._index = index
+        self._request = request
+        self._found_mark = found_mark
+        self._places = places
         self.log = PassLog(request.id)
         self._kept: Kept | None = None
         self._is_checked = False

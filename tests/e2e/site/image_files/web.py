@@ -118,7 +118,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def answer(self, received):
         if self.command == "POST":
-            time.sleep(float(setting("DELAY", "0")))
+            time.sleep(float(setting("DELAY", "0")))  # so that requests are under way when the app stops
         if store and self.command == "POST":
             key = f"{self.headers.get('Request-Id', '')}.{uuid.uuid4().hex}"
             with store_lock:

@@ -76,6 +76,8 @@ def finish(home):
     assert {app["state"] for app in home.case.reports.apps().values()} == {"committed"}, "\n".join(home.all_faults())
     if home.case.start("guard").wait():
         home.faults.append("`migrate guard` reports a problem, although all apps work")
+    for client in home.clients.values():
+        home.check_requests(client)  # while the relays and their logs exist
     home.change_dns()
     assert any("Next, to end the migration: migrate finish" in do(home.case, "advance") for _ in range(15))
     do(home.case, "finish")

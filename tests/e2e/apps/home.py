@@ -4,6 +4,9 @@ import time
 import traceback
 from contextlib import contextmanager
 
+import requests
+
+from portkey_migrate.core.cluster.names import ENTRANCE, ENTRANCE_LABEL, RELAY_LABEL
 from tests.e2e import apps
 from tests.e2e.case import CASES
 from tests.e2e.judge import Outage, announced_downtimes, unexcused
@@ -11,6 +14,8 @@ from tests.e2e.judge.witness import Witness
 from tests.e2e.site.waiting import wait_for
 
 LOADING = 60  # seconds for which an app that is ready may still be loading its parts
+#: Traefik's own answers while it has not yet learnt of a route, or of its Pod.
+NOT_ROUTED = ("404 page not found\n", "no available server\n")
 
 
 def say(text):
@@ -36,10 +41,16 @@ class Home:
         for client in self.clients.values():
             stack.callback(client.stop)
             with self.attending(client):
+                self._wait_for_route(client)
                 client.set_up()
                 client.start()
                 self.wait_for_writes(client)
-                client.answers.clear()  # the first requests can come before the route exists
+                client.answers.clear()  # the first requests can come before the app listens
+
+    def _wait_for_route(self, client):
+        if self.case.source.get(f"/apis/networking.k8s.io/v1/namespaces/{client.name}/ingresses")["items"]:
+            url = f"http://{client.host}/"
+            wait_for(f"the route of {url}", lambda: requests.get(url, timeout=60, allow_redirects=False).text not in NOT_ROUTED)
 
     def _point_names_to(self, cluster):
         self.case.site.set_addresses([client.host for client in self.clients.values()], cluster.machine.address)
@@ -93,6 +104,12 @@ class Home:
         unusual = [answer for answer in failed if answer in far_from_a_start or not client.fails_at_any_restart(answer.content["error"])]
         if wrong := unexcused(unusual, [Outage(start, end, self.case.connection_wait) for start, end in downtimes]):
             self.add_fault(client, f"{len(wrong)} requests failed that should not")
+            self._show_relay_logs(client)
+
+    def _show_relay_logs(self, client):
+        for cluster in self.case.clusters:
+            for namespace, label in ((client.name, RELAY_LABEL), (ENTRANCE, ENTRANCE_LABEL)):
+                say(cluster.kubectl("logs", f"--namespace={namespace}", f"--selector={label}", "--prefix", "--ignore-errors", "--tail=50"))
 
     def all_faults(self):
         return [*self.faults, *(f"two writers: {first} and {second}" for first, second in self._witness.conflicts)]

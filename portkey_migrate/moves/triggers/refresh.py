@@ -15,8 +15,8 @@ from portkey_migrate.moves.engine.unfinished import unfinished
 from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_REFRESH, not_granted
 from portkey_migrate.moves.triggers.forward import Advance, refuse_incomplete_rollback
 from portkey_migrate.moves.triggers.rule import rule_of
-from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_pods, of_stand_in
-from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret
+from portkey_migrate.traffic.refresh.discovery import Outdated, of_begun_app, of_entrances, of_stand_in
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins
 
 
@@ -36,7 +36,7 @@ def find_outdated(subjects: Subjects) -> list[Outdated]:
         found += of_begun_app(inventory, "target" if app.serves == "target" else "source", Record(subjects.journal, app.id).states, context)
     stand_ins = read_stand_ins(context) if any(inventory.adoption is None for _, inventory in apps) else ()
     found += (part for stand_in in stand_ins if not stand_in.problem for part in of_stand_in(stand_in, context))
-    return [*found, *(part for side in SIDES for part in of_pods(MakeEntranceSecret(side), MakeEntrance(side), context))]
+    return [*found, *of_entrances(context)]
 
 
 @dataclass

@@ -19,7 +19,7 @@ from portkey_migrate.traffic.recipe import TIME_TO_LIVE
 from portkey_migrate.traffic.refresh.steps import COST, Renew, StartNewPods, Update
 from portkey_migrate.traffic.relays.checks import selected_members
 from portkey_migrate.traffic.relays.discovery import ports_of, service_selects
-from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntrance
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret
 from portkey_migrate.traffic.relays.haproxy import GRACE
 from portkey_migrate.traffic.relays.objects import NODES_FIELD, own_pods
 from portkey_migrate.traffic.relays.open_connections import keep_connections
@@ -173,6 +173,16 @@ def _of_service(creating: Step, paths: tuple[str, ...], context: Context) -> Ite
     if value_at(found := find(ref := creating.ref(context), context), MADE_BY_FIELD) and found is not None:
         spec = {**dict.fromkeys(rules_of(found)), **rules_of(unflatten(creating.sent_only(context)))}
         if not matches(found, fields := {path: value for path, value in spec.items() if path.startswith(paths)}):
+            yield Outdated(f"{ref} is out of date", [Update(ref, fields)], is_wrong=False)
+
+
+def of_entrances(context: Context) -> Iterator[Outdated]:
+    """A detour changes its port after the Pods, because only new ones listen there."""
+    for side in SIDES:
+        yield from of_pods(MakeEntranceSecret(side), MakeEntrance(side), context)
+        detour = MakeDetour(side)
+        if fields := detour.correction(context):
+            ref = detour.ref(context)
             yield Outdated(f"{ref} is out of date", [Update(ref, fields)], is_wrong=False)
 
 

@@ -17,7 +17,7 @@ from portkey_migrate.core.model.relays import OF_ONE_POD, OTHER_SIDE, STANDBY, R
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.traffic.relays.entrance import SIDES, MakeEntrance, MakeEntranceSecret, node_ports_of
+from portkey_migrate.traffic.relays.entrance import SIDES, MakeDetour, MakeEntrance, MakeEntranceSecret, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, DIGEST_FIELD, entrance_secret, own_pods
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeToPolicy, policies_for
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeToService
@@ -56,16 +56,20 @@ def relays_are_ready(context: Context) -> CheckResult:
             watch = Ref(workload.system, "Pod", workload.namespace, "")
             return not_yet(message, watch, "relays to be ready", cluster=workload.system, **{RETRY_AFTER: 10.0}).changed(fix=commands)
     reached = ok(f"{2 * len(relays)} relays reach the entrance of the other cluster", value=0, threshold=0, cluster="both")
-    return next(_entrances_that_do_not_wait(context), reached)
+    return next(_entrances_unfit_for_cilium(context), reached)
 
 
-def _entrances_that_do_not_wait(context: Context) -> Iterator[CheckResult]:
+def _entrances_unfit_for_cilium(context: Context) -> Iterator[CheckResult]:
     """An earlier release has made these, or the cluster has got Cilium since."""
     for side in (side for side in SIDES if may_have_cilium(context, side)):
         without_cilium = entrance_secret(side, context.plan.connection_wait)[DIGEST_FIELD]
         if value_at(context.get(MakeEntranceSecret(side).ref(context)).object, DIGEST_FIELD) in (None, without_cilium):
             what = f"the entrance of {CLUSTERS[side]} was not made for Cilium, so new connections fail in a downtime instead of waiting"
-            yield warn(what, Fix(to_copy="migrate refresh"), cluster=side, **{FOR_THE_QUESTION: f"T{what[1:]}: run `migrate refresh` first."})
+        elif MakeDetour(side).correction(context):
+            what = f"the entrance of {CLUSTERS[side]} is from an earlier release, and can lose a connection on Cilium"
+        else:
+            continue
+        yield warn(what, Fix(to_copy="migrate refresh"), cluster=side, **{FOR_THE_QUESTION: f"T{what[1:]}: run `migrate refresh` first."})
 
 
 def _why_unreached(context: Context, relay: Relay) -> str:

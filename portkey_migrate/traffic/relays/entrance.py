@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.traffic.relays import objects
+from portkey_migrate.traffic.relays import haproxy, objects
 
 SIDES: tuple[Side, ...] = ("source", "target")
 
@@ -85,6 +85,7 @@ class MakeEntranceService(_OfEntrance):
     kind = "entrance-service"
     object_kind: ClassVar[str] = "Service"
     traffic_policy: ClassVar[str] = "Local"
+    pod_port: ClassVar[int] = haproxy.ENTRANCE_PORT
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("list", Ref(self.side, "Service", "", ""))]
@@ -96,7 +97,7 @@ class MakeEntranceService(_OfEntrance):
         specs = [service["spec"] for side in context.sides for service in context.list(side, "Service")]
         taken = {*(port.get("nodePort") for spec in specs for port in spec.get("ports") or []), *(spec.get("healthCheckNodePort") for spec in specs)}
         first = objects.NODE_PORTS[self.side] + (0 if self.traffic_policy == "Local" else len(SIDES))
-        return objects.entrance_service(next(port for port in count(first) if port not in taken), self.traffic_policy)
+        return objects.entrance_service(next(port for port in count(first) if port not in taken), self.traffic_policy, self.pod_port)
 
 
 class MakeDetour(MakeEntranceService):
@@ -106,6 +107,13 @@ class MakeDetour(MakeEntranceService):
     object_name = f"{ENTRANCE}-detour"
     on_rollback = OnRollback.NOTHING  # it ends with the namespace, which a move of an earlier release may delete
     traffic_policy: ClassVar[str] = "Cluster"
+    pod_port: ClassVar[int] = haproxy.DETOUR_PORT
+
+    def correction(self, context: Context) -> Fields:
+        """The fields that separate a detour of an earlier release from the entrance's own port; none for any other."""
+        ports = value_at(context.get(self.ref(context)).object, "spec.ports") or []
+        corrected = [{**port, "targetPort": self.pod_port} for port in ports]
+        return {} if corrected == ports else {"spec.ports": corrected}
 
 
 class MakeEntrance(_OfEntrance):

@@ -15,6 +15,8 @@ FOLDER = "/etc/relay"
 CONFIGURATION, CERTIFICATE, AUTHORITY = "haproxy.cfg", "tls.pem", "ca.crt"
 ENTRANCE_PORT, STATUS_PORT = 8475, 8476
 PAUSE = "127.0.0.1:8477"  # in the Pod of an entrance
+#: With one port behind both node ports, a check of the detour could reset a user's connection (facts/cilium#two-node-ports-for-one-port).
+DETOUR_PORT = 8478
 READY = "/ready"
 #: A relay answers this path and an address with that status, if it has got a connection from there in the last seconds.
 CALLERS, HAS_CALLED = "/callers/", 202
@@ -199,6 +201,7 @@ resolvers cluster
   hold valid 2s
 frontend entrance
   bind :{ENTRANCE_PORT} {_TLS}
+  bind :{DETOUR_PORT} {_TLS}
 {_log_failures("%[var(txn.namespace)]/%[var(txn.service)] at %[var(txn.address)]:%[dst_port]")}\
   # The checks of relays ask for port 0, or end during the handshake. They keep a level that is not logged.
   tcp-request content set-log-level notice unless {{ ssl_fc_sni,word(1,.) -m str 0 }}

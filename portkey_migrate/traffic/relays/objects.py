@@ -56,14 +56,16 @@ def entrance_secret(side: str, wait: float, *, has_cilium: bool = False) -> Fiel
     return _secret(haproxy.entrance_configuration(side, wait, has_cilium=has_cilium), {"server-name": haproxy.server_name(side, "*")})
 
 
-def entrance_service(node_port: int, policy: str = "Local") -> Fields:
+def entrance_service(node_port: int, policy: str = "Local", pod_port: int = haproxy.ENTRANCE_PORT) -> Fields:
     """With `Local`, only nodes with a ready entrance answer. So a relay finds out by itself which ones work, long before Kubernetes does."""
-    port = {"name": "tls", "port": haproxy.ENTRANCE_PORT, "targetPort": haproxy.ENTRANCE_PORT, "nodePort": node_port, "protocol": "TCP"}
+    port = {"name": "tls", "port": haproxy.ENTRANCE_PORT, "targetPort": pod_port, "nodePort": node_port, "protocol": "TCP"}
     return {"spec": {"type": "NodePort", "externalTrafficPolicy": policy, "selector": {ENTRANCE_LABEL: "true"}, "ports": [port]}}
 
 
 def entrance_deployment(image: str, key: str) -> Fields:
-    labels, ports = {ENTRANCE_LABEL: "true"}, [{"name": "tls", "containerPort": haproxy.ENTRANCE_PORT, "protocol": "TCP"}]
+    labels = {ENTRANCE_LABEL: "true"}
+    numbers = {"tls": haproxy.ENTRANCE_PORT, "detour": haproxy.DETOUR_PORT}
+    ports = [{"name": name, "containerPort": number, "protocol": "TCP"} for name, number in numbers.items()]
     resources = {**RESOURCES, "limits": {"memory": "1Gi"}}  # for all connections that may wait (facts/haproxy#retries)
     container = _container("entrance", image, haproxy.ENTRANCE_COMMAND, ports, haproxy.STATUS_PORT, resources)
     template = {"metadata": {"labels": labels, "annotations": {MADE_BY: key}}, "spec": _pod(container, ENTRANCE, labels)}

@@ -135,7 +135,7 @@ def test_stand_in_follows_a_renamed_workload(tmp_path):
         assert (feeds.get(TALOS, "ReplicaSet", "pm-relay-reader"), feeds.get(K3S, "Service", "pm-to-reader")) == (None, None)
 
 
-@pytest.mark.parametrize("name", ["92156944/calls/caller-moved", "92156944/copy/committed"])
+@pytest.mark.parametrize("name", ["92156944/calls/caller-moved", "92156944/copy/committed", "1ea84a22/copy/protected"])
 def test_relays_of_a_release_are_refreshed_and_rolled_back(name, tmp_path, monkeypatch):
     point = next(point for point in replay.points() if str(point) == name)
     with replay.operator_at(point, tmp_path, monkeypatch) as operator:

@@ -76,6 +76,7 @@ class Site:
         self.ports = [self.serve(Server((WEB, reserve_port(stack)), Service)) for _ in range(2)]
         self.serve(Server((DATABASE, self.ports[0]), Service))
         self.node_port, self.status = reserve_port(stack), reserve_port(stack)
+        self.detour_port = reserve_port(stack)
         self.processes = {}
 
     def serve(self, server):
@@ -95,6 +96,7 @@ class Site:
             "parse-resolv-conf": f"nameserver test {ENTRANCE}:{self.dns}",
             "/etc/resolv.conf": str(folder / "resolv.conf"),
             f"bind :{haproxy.ENTRANCE_PORT}": f"bind :{self.node_port}",
+            f"bind :{haproxy.DETOUR_PORT}": f"bind :{self.detour_port}",
             f"bind :{haproxy.STATUS_PORT}": f"bind :{self.status}",
             "bind :": f"bind {address}:",
             f"$ANY_ADDRESS:{haproxy.STATUS_PORT}": f"{address}:{self.status}",
@@ -264,7 +266,7 @@ def test_a_relay_tries_an_entrance_whose_last_check_has_failed(site):
 
 def test_a_relay_takes_the_detour_if_no_node_that_it_knows_has_an_entrance(site):
     site.entrance()
-    site.relay(node_ports=(reserve_port(site.stack), site.node_port))
+    site.relay(node_ports=(reserve_port(site.stack), site.detour_port))
     assert site.call(site.ports[0], b"text").endswith(b"text")
     site.wait_for_status(RELAY, b"200")
 

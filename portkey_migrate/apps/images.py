@@ -19,7 +19,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import WORKLOADS, containers_of, pod_spec, wanted_pods
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model import Change, Fields, Member, Observation, Ref, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import OnRollback, inventory_of
@@ -76,6 +76,14 @@ def imported_images(context: Context, workload: Ref) -> dict[str, str]:
     """Container → the checksum of its image, if that comes from no registry."""
     pods = context.pods(workload, ended=True)
     return {name: digest(image) or image for pod in pods for name, image in image_ids(pod).items() if _IMPORTED.match(image)}
+
+
+def is_still_pinned(context: Context, member: Member) -> bool:
+    """Whether a workload on Talos has a digest where K3s had only a tag."""
+    if not member.tagged_images:
+        return False
+    images = _images(pod_spec(member.kind, context.get(member.ref("target")).object))
+    return any(digest(image) and image.partition("@")[0] in member.tagged_images for image in images)
 
 
 def changed_images(kind: str, workload: Mapping[str, Any], image_of: Callable[[str, str], str]) -> Fields:

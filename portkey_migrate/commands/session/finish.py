@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from portkey_migrate.apps.gitops.takeover import not_from_git
+from portkey_migrate.apps.images import is_still_pinned
 from portkey_migrate.apps.objects.temporary import LABEL
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.commands.report.drawing import formats
@@ -60,6 +61,7 @@ _KINDS = {
 }
 #: The folders of state/ that only a move or a rollback reads.
 _FOLDERS = {"undo": "rollback runbooks", "charts": "downloaded charts"}
+_PINNED = "pinned to the images that K3s ran, until you set their tags again"
 _SHOWN = 12
 _FINISHED = "The migration is finished. The Pods of deleted objects may need a minute to end."
 
@@ -260,6 +262,8 @@ class Finisher:
             elif not machines:
                 is_fenced = any(row.item.get("effect") == "blocks-starts:source" for _, row in self.subjects.started_rows(app, "planned"))
                 yield Listed(_K3S, "stopped app, and its fence" if is_fenced else "stopped app, without a fence", app.name)
+            pinned = (member.ref("target") for member in inventory.members if is_still_pinned(context, member))
+            yield from (Listed(_TALOS, _PINNED, _name(ref)) for ref in pinned)
             if inventory.copied and inventory.strategy == ROLLING:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
             yield from (Listed(_TALOS, "retained volume", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)

@@ -16,13 +16,13 @@ from portkey_migrate.apps.gitops.flux.objects import (
 )
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
 from portkey_migrate.apps.gitops.flux.steps import deployers_on_talos, follows_k3s
-from portkey_migrate.apps.images import updates_side_by_side
+from portkey_migrate.apps.images import is_still_pinned, updates_side_by_side
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable
 from portkey_migrate.apps.platform.shared_deployers import objects_of, waiting_for
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
-from portkey_migrate.core.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS, containers_of, pod_spec
+from portkey_migrate.core.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS
 from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Fields, Ref, contains, value_at
@@ -201,10 +201,4 @@ def _pinned_workloads_of_others(context: Context, deployer: str) -> list[str]:
     """The workloads with which other apps of a Kustomization or HelmRelease still run the digests that their moves have added."""
     others = (app for app in begun_apps(context, "committed") if app != context.inventory and deployer in app.deployed_by)
     members = (member for app in others for member in app.members)
-    return [
-        f"{member.kind} {member.name}"
-        for member in members
-        if member.kind in OWNERS
-        for containers in [containers_of(pod_spec(member.kind, context.get(member.ref("target")).object))]
-        if any(container["image"].startswith(f"{tag}@") for container in containers for tag in member.tagged_images)
-    ]
+    return [f"{member.kind} {member.name}" for member in members if member.kind in OWNERS and is_still_pinned(context, member)]

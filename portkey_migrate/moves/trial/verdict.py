@@ -113,5 +113,5 @@ def verdict(seen: Sighting, patience: float) -> TrialResult | None:
         return TrialResult(FAILED, None, (*problems, *seen.causes, *no_excuse))
     unclear = [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
     alike = [place for place, expected, answer in seen.answers if expected.compare(answer.status) == "alike"]
-    works = f"Its Pods are ready, and it answers as on K3s at {listed(alike)}" if alike else "Its Pods are ready. No answer was compared"
+    works = f"Its Pods got ready, and it answered as on K3s at {listed(alike)}" if alike else "Its Pods got ready. No answer was compared"
     return TrialResult(PASSED, seen.start_seconds, (works, *unclear, *seen.not_reached))

@@ -86,7 +86,7 @@ def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, 
         to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
         if to != serves == "K3s" and started is not None and started.transition > copied.transition:
             return "K3s has its files from before the move; what was written on Talos was not copied back"
-        return f"copied to {to}, where all files have the same checksums ({copied.result.message}); {facts.when_done(copied)}"
+        return f"copied to {to}, where all files have the same checksums ({_amounts(facts, copied)}); {facts.when_done(copied)}"
     if check is None:
         return "unknown: no check is recorded" if begun else "not checked yet"
     side = effect(check).partition(":")[2]
@@ -94,6 +94,14 @@ def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, 
     nodes = _values(check).get("nodes") or []
     opened = f"only {listed([str(one) for one in nodes])} has the RBD image open" if nodes else str(check.result.message or "checked")
     return f"{opened}, {answered(answer)}contents not checked; last check {facts.when_done(check)}"
+
+
+def _amounts(facts: _RecordedFacts, last: Any) -> str:
+    """What the last copy has counted, and the copies of the app's other claims before it."""
+    copies = [row for row in facts.past.rows if row.transition == last.transition and effect(row) == effect(last) and row.result is not None]
+    if len(copies) == 1:
+        return str(last.result.message)
+    return "; ".join(f"{row.name.rpartition('/')[2]}: {row.result.message}" for row in copies)
 
 
 def answered(row: Any) -> str:

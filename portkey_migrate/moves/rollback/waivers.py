@@ -166,25 +166,26 @@ class RollbackNeeds:
 
     def _overwrite(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
         claims = ", ".join(sorted({step.label for row in rows if (step := copy_back(row)) is not None}))
-        self.refuse_unmet(rows)
         warning = (
             f"Warning: the copy back overwrites claim {claims} on K3s, and saves nothing of what it replaces. If Talos fails before the copy "
             "has ended, K3s has neither the old files nor the new ones."
         )
-        question = f"{changes.warning()} {warning} Roll {self.subject.id} back?".lstrip()
-        ask(self.subjects, question, f"{self._command} {OVERWRITE}", typed=True)
+        self._confirm_copy_back(rows, changes, warning, OVERWRITE)
         return overwriting(rows)
 
     def _keep_in_volumes(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
         claims = sorted({step.label for row in rows if (step := copy_back(row)) is not None})
-        self.refuse_unmet(rows)
         warning = (
             f"Warning: the copy back keeps what it replaces or deletes in claim {', '.join(claims)} itself. "
             "The app will see these old files, and may serve or sync them."
         )
-        question = f"{changes.warning()} {warning} Roll {self.subject.id} back?".lstrip()
-        ask(self.subjects, question, f"{self._command} {KEEP_IN_VOLUME}", typed=True)
+        self._confirm_copy_back(rows, changes, warning, KEEP_IN_VOLUME)
         return keeping_in_volumes(rows, claims)
+
+    def _confirm_copy_back(self, rows: Sequence[NewRow], changes: ChangedApp, warning: str, option: str) -> None:
+        self.refuse_unmet(rows)
+        question = f"{changes.warning()} {warning} Roll {self.subject.id} back?".lstrip()
+        ask(self.subjects, question, f"{self._command} {option}", typed=True)
 
     def _refuse_half_overwritten(self, claims: Sequence[str], *, can_be_completed: bool) -> None:
         """Without the files of Talos the rollback goes on as far as it can, so that it has an end: the restore stops at the mark of the volume."""

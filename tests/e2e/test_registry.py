@@ -129,6 +129,19 @@ def test_rollback_stops_nothing_until_k3s_has_the_image_that_ran(case, diary):
     assert case.faults() == []
 
 
+def test_rollback_starts_the_newer_build_that_the_owner_has_pulled_on_talos(case, diary):
+    """The data can need that build."""
+    case.migrate("advance app diary --to committed -y")
+    case.stop_users()
+    newer = case.site.registry.move_tag(NAME, "latest", NEWER="1")
+    image = specs(case.source)[0]["template"]["spec"]["containers"][0]["image"]
+    case.target.kubectl("set", "image", "--namespace=diary", "deployment/diary", f"web={image}")
+    wait_for("the newer build on Talos", lambda: digests(case.target) == [newer])
+    case.site.registry.move_tag(NAME, "latest", NEWER="2")
+    case.migrate("rollback app diary -y")
+    assert digests(case.source) == [newer]
+
+
 @pytest.mark.real_apps
 def test_dns_server_of_the_nodes_moves_and_returns(case):
     """The nodes ask at the address of K3s, so the registry has no name from the stop until the rollback."""

@@ -151,19 +151,19 @@ def _proxmox(world: Simulation) -> Normal:
 def _random_names(world: Simulation, cluster: str) -> dict[str, str]:
     """Random names and addresses → their fixed names: the nth Pod of its ReplicaSet, ordered by node and Pod name."""
     out: dict[str, str] = {}
-    sets: dict[str, list[dict[str, Any]]] = {}
+    sets: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for pod in world.store.list(cluster, "Pod"):
         of_node = owner_name(pod, "DaemonSet")  # one for each node
         group = f"{of_node}-on-{pod['spec'].get('nodeName', '')}" if of_node else owner_name(pod, "ReplicaSet") or pod["metadata"]["name"]
         if owner_name(pod, "EphemeralRunner"):  # each runner of GitHub has a new name
             group = pod["metadata"]["labels"]["actions.github.com/scale-set-name"]
-        sets.setdefault(group, []).append(pod)
-    for name, pods in sets.items():
+        sets.setdefault((pod["metadata"]["namespace"], group), []).append(pod)
+    for (namespace, name), pods in sets.items():
         pods.sort(key=lambda pod: ("deletionTimestamp" in pod["metadata"], pod["spec"].get("nodeName", ""), pod["metadata"]["name"]))
         for n, pod in enumerate(pods):
             out[pod["metadata"]["name"]] = f"{name}-#{n}"
             if pod.get("status", {}).get("podIP"):
-                out[pod["status"]["podIP"]] = f"address of {name}-#{n}"
+                out[pod["status"]["podIP"]] = f"address of {namespace}/{name}-#{n}"
     for replica_set in world.store.list(cluster, "ReplicaSet"):  # its name stays when its template changes
         if (first := replica_set["metadata"].get("labels", {}).get("pod-template-hash")) and first != (now := template_hash(replica_set)):
             out[first] = now

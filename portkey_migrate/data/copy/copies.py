@@ -334,13 +334,14 @@ class Copies(HelperPods):
         return ""
 
     def _delete_unused_store(self, copy: Pass, token: str) -> None:
-        """Only a writer that has ended can tell that its store stays empty."""
+        """Only a writer that has ended can tell that its store stays empty. A restore has ended with its last line, before its Pod says so."""
         store = Store(self.kube(copy.sides()[0]), copy.written_claim)
         writer = copy.pod(store.ref.system)
         pod = store.kube.read(writer).object
         if not copy_pods.claim_at(pod, STORED_IN):
             return
-        records = self.output(writer, CONTAINER)["records"] if value_at(pod, "status.phase") == "Succeeded" else ()
+        is_final = copy.name == RESTORE or value_at(pod, "status.phase") == "Succeeded"
+        records = self.output(writer, CONTAINER)["records"] if is_final else ()
         if any(record.get("store_is_empty") for record in records) or not store.has_volume():
             self._delete_store(store, token)
 

@@ -151,6 +151,18 @@ def test_store_is_deleted_only_if_its_writer_has_left_it_empty(home, phase, is_e
     assert (STORE in k3s.objects) == stays
 
 
+@pytest.mark.parametrize(("line", "stays"), [({"phase": "restored", "store_is_empty": True}, False), ({"phase": "scan"}, True)])
+def test_empty_store_is_deleted_after_a_restore_whose_pod_still_counts_as_running(home, line, stays):
+    k3s = home.clusters["source"]
+    put_store(k3s)
+    restore = Pass(APP, APP, "source", "restore")
+    home.start(CopyVolume(APP, APP, "source", "restore"))
+    k3s.objects[restore.pod("source")][0]["status"]["phase"] = "Running"
+    k3s.log = [json.dumps(line)]
+    home.copies.send(restore.removal(HELPERS), Observation(None), "3.2#1")
+    assert (STORE in k3s.objects) == stays
+
+
 def test_finish_finds_the_store_on_its_own_cluster_while_it_exists(home):
     rows = [SimpleNamespace(item=to_data(BACK), change=home.start(BACK), result=ok(**{LEFTOVER: "/store"}))]
     context = home.context()

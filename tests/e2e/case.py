@@ -9,7 +9,7 @@ import yaml
 from portkey_migrate.core.plan import times
 from tests.e2e.judge import Judge, Outage, announced_downtimes, announced_restarts
 from tests.e2e.judge.reports import Reports
-from tests.e2e.judge.users import ask
+from tests.e2e.judge.users import PATIENCE, ask
 from tests.e2e.operating import PLAN_NAME, Operator
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.waiting import wait_for
@@ -105,9 +105,14 @@ class Case(Operator):
         plan = yaml.safe_load((self.folder / "phases" / "migration.yaml").read_text())
         return 0.0 if "all-at-once" in plan else times.seconds(plan.get("connection-wait", "30s"))
 
+    @property
+    def longest_wait(self):
+        """The judge's users can give up before the entrance does."""
+        return min(self.connection_wait, PATIENCE)
+
     def downtimes(self):
         """Those of all apps. One excuses a failed request only if it has outlasted the wait, as it can on a busy computer."""
-        return [Outage(start, end, self.connection_wait) for of_app in announced_downtimes(self.json("history")).values() for start, end in of_app]
+        return [Outage(start, end, self.longest_wait) for of_app in announced_downtimes(self.json("history")).values() for start, end in of_app]
 
     def faults(self, lag=None):
         """What the judge has seen go wrong since the users began. A right run has none.
@@ -122,7 +127,7 @@ class Case(Operator):
             restarts = [(start, end) for (restarted, start), end in self._restarts.items() if restarted == app]
             outages[url] = [Outage(start, end) for start, end in (*restarts, *self.excused_outages)]
             for start, end in downtimes.get(app, ()):
-                outages[url].append(Outage(start, end + lag[url]) if url in lag else Outage(start, end, self.connection_wait))
+                outages[url].append(Outage(start, end + lag[url]) if url in lag else Outage(start, end, self.longest_wait))
         return [*self.judge.faults(outages, self.clusters), *self.reports.faults]
 
     def stop_users(self):

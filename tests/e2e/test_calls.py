@@ -38,7 +38,7 @@ class Calls:
         """A call needs both apps."""
         downtimes = announced_downtimes(case.json("history"))
         for (caller, called, address), answers in self.answers.items():
-            outages = [Outage(start, end, case.connection_wait) for app in (caller, called) for start, end in downtimes.get(app, ())]
+            outages = [Outage(start, end, case.longest_wait) for app in (caller, called) for start, end in downtimes.get(app, ())]
             if outside := unexcused(list(answers), outages):
                 yield f"{caller} failed {len(outside)} of {len(answers)} times to call {address}: {outside[0]} to {outside[-1]}"
 

@@ -61,7 +61,7 @@ _KINDS = {
 }
 #: The folders of state/ that only a move or a rollback reads.
 _FOLDERS = {"undo": "rollback runbooks", "charts": "downloaded charts"}
-_PINNED = "pinned to the images that K3s ran, until you set their tags again"
+_PINNED = "pinned to the digests that K3s ran, until you set their tags again"
 _SHOWN = 12
 _FINISHED = "The migration is finished. The Pods of deleted objects may need a minute to end."
 

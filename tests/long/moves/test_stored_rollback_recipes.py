@@ -144,7 +144,9 @@ def _without_namespace(recipe):
 def test_stored_rollback_of_a_release_starts_the_app_without_a_registry(tmp_path, monkeypatch):
     point = Point("1ea84a22", "copy", "protected")
     with replay.operator_at(point, tmp_path, monkeypatch) as operator:
-        assert "local-images" not in ReadOnlyJournal(operator.state).rollback_recipe("app/notes") != ""
+        stored = ReadOnlyJournal(operator.state).rollback_recipe("app/notes")
+        assert stored
+        assert "local-images" not in stored
         steps = run(operator, "rollback", "app", "notes").err
         assert steps.index("local-images-start:source") < steps.index("undo-scale-to-0:source") < steps.index("own-images:source")
         assert outcomes.reasons_against(operator, point) == []

@@ -44,7 +44,7 @@ def row(check: CheckDefinition) -> str:
         f"`{check.id}`",
         check.summary,
         ", ".join(filter(None, only_for)),
-        "blocks" if check.blocks else "warns",
+        "; ".join(["blocks" if check.blocks else "warns", *(f"[loss](plan.md#known-losses) `{name}`" for name in check.losses)]),
         f"`{check.scenario}`" if check.scenario else _link_to_test(check.real_case.partition("::")[0]),
         check.when,
         ", ".join(check.reads),

@@ -86,6 +86,15 @@ class Operator:
         self.after_command(command)
         return " ".join(output.split())
 
+    def accept_losses(self, refusal):
+        """Pastes the lines of a refusal where it says, and returns the losses."""
+        losses = list(dict.fromkeys(re.findall(r"- ((?:app|node)/\S+:[a-z-]+)", refusal)))
+        assert losses, f"no line for `accept-losses` in: {refusal}"
+        file = self.folder / "phases" / "migration.yaml"
+        lines = "".join(f"\n- {loss}" for loss in losses)
+        file.write_text(re.sub(r"(?m)^accept-losses:.*", f"accept-losses:{lines}", file.read_text()))
+        return losses
+
     def after_command(self, command):
         """Called when a command has ended, or was killed."""
 

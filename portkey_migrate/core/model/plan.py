@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
+from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 from portkey_migrate.core.model.ways import DISK, VolumeSettings
@@ -260,6 +261,7 @@ class Plan:
     node_names: Mapping[str, str] = field(default_factory=dict)  # a node of K3s → the node of Talos that stands for it in copied workloads
     pod_files_left_behind: tuple[str, ...] = ()  # each as NAMESPACE/WORKLOAD:/PATH, without a slash at its end
     carried_components: tuple[str, ...] = ()
+    accepted_losses: tuple[Loss, ...] | None = None  # None: the plan has no such key, as those of 0.2.0, so no loss blocks it
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

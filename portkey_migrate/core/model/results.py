@@ -13,6 +13,8 @@ from portkey_migrate.core.text import listed, visible
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
 FOR_THE_QUESTION = "for_the_question"
+#: A value of a result: it names this known loss (`core/losses.py`), which also a check that otherwise only warns can refuse.
+LOSS = "loss"
 #: A value of a result: that sentence is left out of the question about the disk, which comes after the machine has left K3s.
 ABOUT_THE_DRAIN = "about_the_drain"
 #: A value of a result whose message does not name its machine. `worst_of` names all machines with the same message at once.
@@ -96,13 +98,19 @@ def first_problem(results: Iterable[CheckResult], none: CheckResult) -> CheckRes
 
 
 def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
-    """The most severe result, with the messages and the fixes of all that are as severe. `none`: if there are no results."""
+    """The most severe result, with the messages and the fixes of all that are as severe, and with what any has for the question.
+
+    `none`: if there are no results.
+    """
     ranked = sorted(results, key=lambda result: ("block", "unknown", "warn", "ok", "skip").index(result.verdict)) or [none]
     worst = [result for result in ranked if result.verdict == ranked[0].verdict]
     machines = grouped((result.message, result.values.get(ON_MACHINE, "")) for result in worst)
     messages = (f"{listed(names, len(names))}: {message}" if all(names) else message for message, names in machines.items())
     fixes = dict.fromkeys(result.fixes for result in worst)
     values = {key: value for key, value in worst[0].values.items() if key != ON_MACHINE}
+    values |= {LOSS: result.values[LOSS] for result in worst if LOSS in result.values}
+    if statements := dict.fromkeys(result.values[FOR_THE_QUESTION] for result in ranked if FOR_THE_QUESTION in result.values):
+        values[FOR_THE_QUESTION] = " ".join(statements)
     return worst[0].changed(message="; ".join(messages), values=values, fix=[line for lines in fixes for line in lines])
 
 

@@ -14,6 +14,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 
 from portkey_migrate.core.model import API_VERSION
+from portkey_migrate.core.model.losses import LOSSES, Loss
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT, LONGEST_WAIT
 from portkey_migrate.core.plan import times
@@ -296,6 +297,16 @@ class HelperImagesEntry(Entry):
     storage_test: ImageName | None = Field(None, description="Tests the storage of Talos. It needs `sh`, `grep` and `sync`.")
 
 
+def _known_loss(text: str) -> str:
+    name = Loss.parse(text).name
+    if name not in LOSSES:
+        raise ValueError(f"unknown loss{did_you_mean(name, LOSSES)}")
+    return text
+
+
+AcceptedLoss = Annotated[str, _matches(r"(app|node)/[^\s:]+:\S+", "should be app/NAME:LOSS or node/NAME:LOSS"), AfterValidator(_known_loss)]
+
+
 def _connection_wait(seconds: float) -> float:
     if not 1 <= seconds <= LONGEST_WAIT:
         raise ValueError("should be between 1s and 10m")
@@ -335,6 +346,11 @@ class MigrationFile(Entry):
     )
     connection_wait: Annotated[Duration, AfterValidator(_connection_wait)] = Field(
         DEFAULT_WAIT, description="How long a new connection through a relay waits for an app that is down or busy: 1s to 10m. Default: 30s."
+    )
+    accept_losses: list[AcceptedLoss] | None = Field(
+        None,
+        description="What may stop working with a move. Any other known loss blocks it. Without this key, a loss is only named in the question.",
+        examples=[["app/plex:host-ports"]],
     )
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)})]], Field(min_length=1)]] = Field(
         default_factory=dict, description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan."

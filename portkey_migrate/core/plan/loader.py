@@ -30,6 +30,7 @@ from portkey_migrate.core.model import (
     aliases,
     value_at,
 )
+from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.plan import DatabaseSettings
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, COPY_SETTINGS, MOVE, ROLLING, Commands
 from portkey_migrate.core.model.ways import VolumeSettings
@@ -162,6 +163,7 @@ class _Loader:
             all_at_once=self.strategy,
             relay_image=migration.relay_image,
             connection_wait=migration.connection_wait,
+            accepted_losses=tuple(map(Loss.parse, migration.accept_losses or ())) if "accept_losses" in migration.model_fields_set else None,
             carried_components=tuple(name for name, choice in migration.components.items() if choice == "carry"),
             copy_kinds=tuple(migration.copy_kinds),
             leave_behind={

@@ -50,9 +50,7 @@ def run_checks(context: Context, subject: str, definitions: Sequence[checks.Chec
 
 def run_check(context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler) -> CheckRecord:
     """Runs one check and reports its result."""
-    result = _result_of(context, check)
-    if not check.blocks and result.verdict in ("block", "unknown"):
-        result = result.changed(verdict="warn")
+    result = check.weigh(_result_of(context, check))
     uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
     say({"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0, "guard": True})
     return CheckRecord(subject, check.id, result, now, None, uid, recorded_data(check))

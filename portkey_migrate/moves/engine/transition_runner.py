@@ -132,8 +132,7 @@ class TransitionRunner:
         may_be_starting = check.confirms.startswith(("answers:", "serves:")) and not has_answered
         for_pods = seconds_for_pods(self.run.context, are_ready=True) if may_be_starting else 0.0
         result = self.run.wait_for(row, lambda: check.run(self.run.context), max(item.timeout or check.timeout, for_pods))
-        if not check.blocks and result.verdict in ("block", "unknown"):
-            result = result.changed(verdict="warn")
+        result = check.weigh(result)
         self.run.context.results = {**self.run.context.results, item.check: result}
         return result
 

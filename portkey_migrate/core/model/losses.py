@@ -1,0 +1,35 @@
+"""What can work on K3s and end with a move, as the plan names it under `accept-losses`. A released name is never changed."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+LOSSES = {
+    "udp-clients": "UDP or SCTP at an address of K3s that can neither move nor be forwarded",
+    "udp-calls": "UDP between two apps while they run on different clusters",
+    "host-ports": "the ports that the app opens on its node of K3s",
+    "client-address": "the addresses of clients that still use an address of K3s",
+    "cluster-ip": "a cluster IP that the app names",
+    "policies": "the protection by NetworkPolicies, on a Talos that enforces none",
+    "policy-peers": "connections that a NetworkPolicy admits on K3s, and not with Cilium",
+    "calls": "calls to an app that Pods on Talos cannot reach",
+    "local-time": "the time zone of K3s, where the move cannot carry it",
+    "node-labels": "the node that a workload asks for",
+    "routes": "routes whose controller or Gateway the plan does not give to Talos",
+    "tunnels": "a machine's tunnel, such as WireGuard or Tailscale",
+}
+
+
+class Loss(NamedTuple):
+    """One loss of one app or node. In the plan it is `app/dns:udp-clients`."""
+
+    subject: str
+    name: str
+
+    @classmethod
+    def parse(cls, text: str) -> Loss:
+        subject, _, name = text.partition(":")
+        return cls(subject, name)
+
+    def __str__(self) -> str:
+        return f"{self.subject}:{self.name}"

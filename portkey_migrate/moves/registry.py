@@ -18,7 +18,7 @@ from portkey_migrate.apps.objects import carrying, changes, copying, namespace, 
 from portkey_migrate.apps.platform import carried, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.storage import volsync
-from portkey_migrate.apps.workloads import admission, cron_jobs, local_starts, placeholders, running_app, scaling, start_obstacles
+from portkey_migrate.apps.workloads import admission, cron_jobs, host_paths, local_starts, placeholders, running_app, scaling, start_obstacles
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import aliases
@@ -50,7 +50,7 @@ from portkey_migrate.moves.recipes import adopted
 from portkey_migrate.moves.rollback import checks as rollback_checks
 from portkey_migrate.moves.trial import steps as trial_steps
 from portkey_migrate.moves.trial import volumes as trial_volumes
-from portkey_migrate.traffic import dns, external_dns, network_needs, routes
+from portkey_migrate.traffic import dns, external_dns, network_needs, policies_on_talos, routes
 from portkey_migrate.traffic.addresses import checks as addresses_checks
 from portkey_migrate.traffic.addresses import ingress_address
 from portkey_migrate.traffic.addresses import steps as addresses_steps
@@ -70,11 +70,11 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles, placeholders, local_starts,
+    start_obstacles, placeholders, local_starts, host_paths,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
-    selections, ingress_switch, open_connections, trusted_proxies,
+    selections, ingress_switch, open_connections, trusted_proxies, policies_on_talos,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     definitions, retention, storage_test, writers, disks_steps, pod_files,

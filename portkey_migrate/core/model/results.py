@@ -108,7 +108,8 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     messages = (f"{listed(names, len(names))}: {message}" if all(names) else message for message, names in machines.items())
     fixes = dict.fromkeys(result.fixes for result in worst)
     values = {key: value for key, value in worst[0].values.items() if key != ON_MACHINE}
-    values |= {LOSS: result.values[LOSS] for result in worst if LOSS in result.values}
+    if losses := [result.values[LOSS] for result in worst if LOSS in result.values]:
+        values[LOSS] = losses[0]
     if statements := dict.fromkeys(result.values[FOR_THE_QUESTION] for result in ranked if FOR_THE_QUESTION in result.values):
         values[FOR_THE_QUESTION] = " ".join(statements)
     return worst[0].changed(message="; ".join(messages), values=values, fix=[line for lines in fixes for line in lines])

@@ -1,0 +1,57 @@
+"""The paths of its node that an app mounts. A dry run accepts a Pod whose path is missing, so they have a check of their own."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from posixpath import normpath
+from typing import Any
+
+from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.hints import file_lines
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
+from portkey_migrate.core.steps import inventory_of
+
+_TIME_ZONE = re.compile(r"/etc/timezone|/usr/share/zoneinfo(?!/Etc/UTC$)(/.*)?")
+_OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")
+#: What Talos has, can create, or can get from an extension. The rest of its root is read-only.
+_ON_TALOS = re.compile(
+    r"/(dev|proc|sys|run|tmp|var|opt|lib|usr/(lib|libexec|local)|etc/(cni|iscsi|kubernetes|selinux))(/.*)?"
+    r"|/(boot|etc|usr|lib64|(usr/)?s?bin|etc/(hosts|machine-id|os-release|resolv\.conf)|usr/share/zoneinfo/Etc/UTC)?"
+    r"|/(etc/(ssl|pki|ca-certificates)|usr/share/ca-certificates)(/certs(/ca-certificates\.crt)?)?"
+)
+
+
+@check(real_case="../apps/workloads/test_host_paths.py::test_path_of_the_node", reads=("source",), sources="facts/talos#paths-of-the-host")
+def host_paths_exist_on_talos(context: Context) -> CheckResult:
+    """Talos has each `hostPath` of the app that is neither copied nor left behind."""
+    inventory = inventory_of(context)
+    if inventory.installed:
+        return skip("Talos has its own definition of the app", cluster="source")
+    results: list[CheckResult] = []
+    for member in inventory.members:
+        template = pod_spec(member.kind, context.get(member.ref("source")).object)
+        for spec in [template] if template else [pod["spec"] for pod in context.pods(member.ref("source"))]:
+            results += _problems(context, member.name, spec)
+    return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values={"cluster": "source"})
+
+
+def _problems(context: Context, name: str, spec: Mapping[str, Any]) -> Iterator[CheckResult]:
+    left_behind = folders_left_behind(context.app, context.plan) if context.app is not None else ()
+    set_zone = file_lines("# in the app, replace the mount with:", f"env: [{{name: TZ, value: {context.plan.timezone}}}]")
+    for volume in spec.get("volumes") or ():
+        path = normpath(value_at(volume, "hostPath.path") or "/")
+        if path == "/etc/localtime":
+            yield warn(f"{name} mounts {path}, which is UTC on Talos", set_zone)
+        elif _TIME_ZONE.fullmatch(path):
+            yield block(f"{name} mounts {path}, and Talos has no time zones", set_zone)
+        elif (_OF_OLD_SYSTEM.fullmatch(path) or not _ON_TALOS.fullmatch(path)) and path not in (*left_behind, *data_folders(spec)):
+            instead = " (its socket is /run/containerd/containerd.sock)" if "/run/k3s/containerd" in path else ""
+            fix = file_lines(
+                "# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"
+            )
+            yield block(f"{name} mounts {path}, which Talos does not have{instead}", fix)

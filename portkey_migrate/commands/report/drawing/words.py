@@ -33,12 +33,13 @@ def ago(at: datetime, now: datetime) -> str:
 
 
 def clock(at: datetime, now: datetime, tz: tzinfo | None) -> str:
-    """The time, with the day if it is not today."""
+    """The time, with the day if it is not today. Other lines of a screen can be in UTC, so it names any other zone."""
     local, local_now = at.astimezone(tz), now.astimezone(tz)
+    zone = " %Z" if local.utcoffset() else ""
     if local.date() == local_now.date():
-        return local.strftime("%H:%M:%S")
+        return local.strftime(f"%H:%M:%S{zone}")
     pattern = "%a %-d %b %H:%M" if local.year == local_now.year else "%a %-d %b %Y %H:%M"
-    return local.strftime(pattern)
+    return local.strftime(pattern + zone)
 
 
 def moment(at: datetime, tz: tzinfo | None) -> str:

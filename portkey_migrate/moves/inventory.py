@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment, refuse, require_all_kinds
+from portkey_migrate.apps.local_time.copies import with_time_zone
 from portkey_migrate.apps.network.route_addresses import controller_address
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.secrets import required_secrets
@@ -73,6 +74,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     try:
         inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
         inventory = with_arrival(replace(inventory, gitops_needs=target.gitops.needs(inventory, context)), assignment.objects)
+        inventory = with_time_zone(inventory, assignment, context)
         return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.advice)

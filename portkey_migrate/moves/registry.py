@@ -14,6 +14,8 @@ from portkey_migrate.apps.gitops.argocd import root as argocd_root
 from portkey_migrate.apps.gitops.flux import checks as flux_checks
 from portkey_migrate.apps.gitops.flux import root as flux_root
 from portkey_migrate.apps.gitops.flux import steps as flux_steps
+from portkey_migrate.apps.local_time import check as local_time_check
+from portkey_migrate.apps.local_time import copies as local_time_copies
 from portkey_migrate.apps.objects import carrying, changes, copying, namespace, secrets, state, temporary
 from portkey_migrate.apps.platform import carried, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
@@ -70,7 +72,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles, placeholders, local_starts, host_paths,
+    start_obstacles, placeholders, local_starts, host_paths, local_time_check, local_time_copies,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,

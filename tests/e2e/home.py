@@ -20,9 +20,10 @@ VIP, K3S_ADDRESS = "192.168.1.99", "192.168.1.100"
 
 
 class Home(Case):
-    def __init__(self, folder, installed, site, server, disks):
+    def __init__(self, folder, installed, site, server, disks, timezone="Etc/UTC"):
         """Starts K3s on the machine `server`. `hosts` and `talos` have the two systems of each machine, by its name."""
         source = Cluster(server, K3S)
+        source.timezone = timezone
         self.hosts, self.talos, self.questions = {}, {}, []
         self._add(K3sHost(server, disks, source))
         super().__init__(folder, installed, site, source)

@@ -21,7 +21,7 @@ REST_SERVER = f"{COMPUTER}:8000"
 
 @pytest.fixture
 def home(tmp_path, installed, site, machine):
-    home = Home(tmp_path, installed, site, machine, [hardware.k3s_disk()])
+    home = Home(tmp_path, installed, site, machine, [hardware.k3s_disk()], "Europe/Berlin")
     site.computer.start("rest-server", ["rclone", "serve", "restic", "--config=", "--addr", REST_SERVER, tmp_path / "exports"])
     yield home
     home.close()
@@ -35,18 +35,41 @@ def spare_machine(site):
     machine.remove()
 
 
+def use_local_time(k3s):
+    """The app `unchanged` mounts the zone of its node in three ways, and gets a CronJob."""
+    paths = {"localtime": "/etc/localtime", "timezone": "/etc/timezone", "zones": "/usr/share/zoneinfo"}
+    mounts = [{"name": name, "mountPath": path, "readOnly": True} for name, path in paths.items()]
+    mounts[-1] |= {"mountPath": "/etc/tokyo", "subPath": "Asia/Tokyo"}
+    volumes = [{"name": name, "hostPath": {"path": path}} for name, path in paths.items()]
+    patch = {"spec": {"template": {"spec": {"containers": [{"name": "web", "volumeMounts": mounts}], "volumes": volumes}}}}
+    k3s.kubectl("scale", "--namespace=unchanged", "deployment/unchanged", "--replicas=0")
+    wait_for("the end of its Pod", lambda: not k3s.get("/api/v1/namespaces/unchanged/pods")["items"])
+    k3s.kubectl("patch", "--namespace=unchanged", "deployment/unchanged", f"--patch={json.dumps(patch)}")
+    k3s.kubectl("scale", "--namespace=unchanged", "deployment/unchanged", "--replicas=1")
+    k3s.kubectl("create", "cronjob", "--namespace=unchanged", "unchanged-report", "--image=busybox:1.37.0", "--schedule=0 4 29 2 *")
+    k3s.wait_for_workloads("unchanged")
+
+
+def assert_that_local_time_is_kept(talos):
+    script = "date -d 2026-07-15 +%z; cat /etc/timezone; TZ=:/etc/tokyo date +%z"
+    printed = talos.kubectl("exec", "--namespace=unchanged", "deployment/unchanged", "--", "sh", "-c", script)
+    assert printed.split() == ["+0200", "Europe/Berlin", "+0900"]
+    assert talos.get("/apis/batch/v1/namespaces/unchanged/cronjobs/unchanged-report")["spec"]["timeZone"] == "Europe/Berlin"
+    assert talos.get("/api/v1/namespaces/unchanged/configmaps/unchanged-local-time")
+
+
 def assert_that_preflight_names_what_talos_would_lack(home, host):
-    """The home gets a small disk, a registry with a login, and an app that mounts the time zone of its node, each for one command."""
+    """The home gets a small disk, a registry with a login, and an app that mounts the name of its node, each for one command."""
     deployment, registries = "/apis/apps/v1/namespaces/empty/deployments/empty", host.path("/etc/rancher/k3s/registries.yaml")
     volumes = home.source.get(deployment)["spec"]["template"]["spec"]["volumes"]
-    with_zone = [*volumes, {"name": "zone", "hostPath": {"path": "/etc/timezone"}}]
-    home.source.patch(deployment, {"spec": {"paused": True, "template": {"spec": {"volumes": with_zone}}}})
+    with_name = [*volumes, {"name": "name", "hostPath": {"path": "/etc/hostname"}}]
+    home.source.patch(deployment, {"spec": {"paused": True, "template": {"spec": {"volumes": with_name}}}})
     registries.parent.mkdir(parents=True, exist_ok=True)
     registries.write_text("configs: {registry.example: {auth: {username: home, password: not-a-real-password}}}\n")
     host.disks[0].size = 6 * hardware.GIB
     host.find_disks()
     refusal = home.migrate("preflight", status=3)
-    for words in ("empty mounts /etc/timezone", "RegistryAuthConfig named registry.example", "room for 0 GiB on shed"):
+    for words in ("empty mounts /etc/hostname", "RegistryAuthConfig named registry.example", "room for 0 GiB on shed"):
         assert words in refusal
 
     home.source.patch(deployment, {"spec": {"paused": None, "template": {"spec": {"volumes": volumes}}}})
@@ -82,6 +105,7 @@ def assert_that_the_owner_can_go_on_without_migrate(home, machine, spare_machine
 def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, home, machine, tmp_path):
     home.deploy("files.yaml", "quiet.yaml", "wiki.yaml")
     wait_for("the end of the Jobs", lambda: not home.source.get("/apis/batch/v1/jobs")["items"])
+    use_local_time(home.source)
     chart = stopped_chart(tmp_path, "metrics-server", "registry.k8s.io/metrics-server/metrics-server:v0.8.0")
     helm(home.source, "install", "metrics", chart, "--namespace=kube-system", "--set=args={--v=2}")
     home.source.kubectl("apply", "--filename=-", stdin=CUSTOM_DNS)
@@ -120,6 +144,8 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     assert f"Talos takes over {K3S_ADDRESS}" in ending
     assert target.kubectl(f"--server=https://{K3S_ADDRESS}:6443", "get", "namespace", "wiki")
     wait_for("the end of all that is temporary", lambda: not target.objects_of_migrate())
+    assert_that_local_time_is_kept(target)
+    assert any("as the workloads on Talos do now" in page.read_text() for page in home.folder.rglob("README.md"))
     home.source.kubeconfig.unlink()
     home.migrate("guard")
     assert home.faults() == []

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from portkey_migrate.apps.local_time.copies import MakeZoneFiles
 from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
 from portkey_migrate.apps.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
 from portkey_migrate.apps.platform.product import ingress_of
@@ -51,9 +52,9 @@ def changing_class(inventory: AppInventory) -> list[Ref]:
 
 
 def copy_objects(inventory: AppInventory) -> list[Item]:
-    """One step for each of `inventory.objects`."""
+    """One step for each of `inventory.objects`, after those for the files of the time zone."""
     changing, new_class = changing_class(inventory), ingress_of(inventory.platforms, "target").ingress_class
-    steps: list[Item] = []
+    steps: list[Item] = [MakeZoneFiles(*ObjectKey.parse(name)) for name in inventory.zone_mounts]
     for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
         if kind == "Secret":
             steps.append(CopyLabelledSecret(namespace, name))

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.images import changed_images, running_digests
+from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.namespace import CopySecret
@@ -19,7 +20,7 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
-from portkey_migrate.core.model.changes import annotation_path
+from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
@@ -110,7 +111,10 @@ class CopyObject(StepOnTalos):
         original = context.get(self._original).object
         if original is None:
             raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is not on the source any more")
-        out = cleaned(self.object_kind, with_node_names(context, self.object_kind, original) if self.object_kind in WORKLOADS else original)
+        if self.object_kind in WORKLOADS:
+            key = ObjectKey(self.object_kind, self.namespace, self.object)
+            original = in_local_time(key, with_node_names(context, self.object_kind, original), context.inventory)
+        out = cleaned(self.object_kind, original)
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class
         if self.object_kind in WORKLOADS and context.app is not None and (path := f"{WORKLOADS[self.object_kind].template}.spec.volumes") in out:

@@ -7,16 +7,18 @@ from collections.abc import Iterator, Mapping
 from posixpath import normpath
 from typing import Any
 
+from portkey_migrate.apps.local_time.mounts import LOCALTIME, is_zone_path, zone_volumes
+from portkey_migrate.apps.local_time.remedies import mount_a_config_map, name_the_zone
 from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.hints import file_lines
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 
-_TIME_ZONE = re.compile(r"/etc/timezone|/usr/share/zoneinfo(?!/Etc/UTC$)(/.*)?")
 _OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")
 #: What Talos has, can create, or can get from an extension. The rest of its root is read-only.
 _ON_TALOS = re.compile(
@@ -36,22 +38,27 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
     for member in inventory.members:
         template = pod_spec(member.kind, context.get(member.ref("source")).object)
         for spec in [template] if template else [pod["spec"] for pod in context.pods(member.ref("source"))]:
-            results += _problems(context, member.name, spec)
+            results += _problems(context, ObjectKey(member.kind, member.namespace, member.name), spec)
     return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values={"cluster": "source"})
 
 
-def _problems(context: Context, name: str, spec: Mapping[str, Any]) -> Iterator[CheckResult]:
+def _problems(context: Context, key: ObjectKey, spec: Mapping[str, Any]) -> Iterator[CheckResult]:
     left_behind = folders_left_behind(context.app, context.plan) if context.app is not None else ()
-    set_zone = file_lines("# in the app, replace the mount with:", f"env: [{{name: TZ, value: {context.plan.timezone}}}]")
+    inventory = inventory_of(context)
+    replaceable = [volume.path for volume in zone_volumes(spec, inventory.timezone)] if inventory.timezone else []
+    carried = replaceable if str(key) in inventory.zone_mounts else []
     for volume in spec.get("volumes") or ():
         path = normpath(value_at(volume, "hostPath.path") or "/")
-        if path == "/etc/localtime":
-            yield warn(f"{name} mounts {path}, which is UTC on Talos", set_zone)
-        elif _TIME_ZONE.fullmatch(path):
-            yield block(f"{name} mounts {path}, and Talos has no time zones", set_zone)
+        if path == LOCALTIME or path in carried:
+            continue  # the Pod starts, and `local-time-is-kept` looks at its clock
+        if path in replaceable:
+            yield block(f"{key.name} mounts {path}, and Talos has no time zones", mount_a_config_map(context, key, spec, inventory.timezone))
+        elif is_zone_path(path):
+            advice = "use an image with tzdata, and remove the mount" if inventory.timezone else name_the_zone(context)
+            yield block(f"{key.name} mounts {path}, and Talos has no time zones", advice)
         elif (_OF_OLD_SYSTEM.fullmatch(path) or not _ON_TALOS.fullmatch(path)) and path not in (*left_behind, *data_folders(spec)):
             instead = " (its socket is /run/containerd/containerd.sock)" if "/run/k3s/containerd" in path else ""
             fix = file_lines(
                 "# remove the mount. For an empty folder", "# in its place, add to the app in phases/apps.yaml:", f"leave-behind: [{path}]"
             )
-            yield block(f"{name} mounts {path}, which Talos does not have{instead}", fix)
+            yield block(f"{key.name} mounts {path}, which Talos does not have{instead}", fix)

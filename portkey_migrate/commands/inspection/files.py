@@ -123,6 +123,8 @@ _WITHOUT_PROXMOX = (
 
 
 def _k3s(home: Home) -> Iterator[str]:
+    if home.zone_of_k3s:
+        yield entry("timezone", home.zone_of_k3s, "of its server; CronJobs and Pods that follow it keep it on Talos")
     if not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
         yield entry("vms", vms, "in Proxmox; each needs a snapshot before data moves")
     if home.generated_secrets not in ([], list(PlatformNames.global_secrets)):

@@ -83,6 +83,7 @@ class Home:
     values_on_k3s: Callable[[ObjectKey], ChartValues | None] = lambda _: None  # None: they cannot be read
     values_in_git: Callable[[str], Mapping[str, Any] | None] = lambda _: None  # of a file in the checkout; None: it is not there
     files_in_git: Callable[[str], Mapping[str, str | None]] = lambda _: {}  # below a folder of the checkout; None: it is no readable text
+    zone_of_k3s: str = ""  # "": K3s has not told it
 
     @cached_property
     def on_talos(self) -> Contents:
@@ -112,7 +113,7 @@ class Home:
     @cached_property
     def order(self) -> Order:
         machines = {machine.name: machine.vm for machine in self.machines if self.converts_machines}
-        search = search_for(self.assignment, self.apps, self.proposals, machines)
+        search = search_for(self.assignment, [app for app in self.apps if app.workloads], self.proposals, machines)
         if machines:
             return at_once(search) if self.all_at_once else with_other_names(search)
         there = [node["metadata"]["name"] for node in self.on_talos.all("Node")]

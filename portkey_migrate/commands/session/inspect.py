@@ -16,6 +16,7 @@ from zoneinfo import ZoneInfo
 
 from portkey_migrate.apps.assignment.assignment import assign
 from portkey_migrate.apps.assignment.objects import read_objects
+from portkey_migrate.apps.local_time.mounts import zone_volumes
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import example, installs
 from portkey_migrate.commands.inspection.commits import needed_commits
@@ -31,6 +32,7 @@ from portkey_migrate.commands.session.connections import Connections, environmen
 from portkey_migrate.commands.session.other_migrations import other_migration_in, refuse
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
+from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, JournalUnusable, Locked, PlanInvalid, Usage, WrongCluster
 from portkey_migrate.core.model import API_VERSION, Cluster, Plan, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -39,8 +41,10 @@ from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
 from portkey_migrate.core.text import count
+from portkey_migrate.core.time_zones import is_utc
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
+from portkey_migrate.systems.kube.time_zone import read_time_zone
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.proxmox.api import Proxmox
@@ -169,7 +173,9 @@ def _read(name: str, connections: Connections) -> Home:
             return read_values(connections.kube("source"), origin) if "Secret" not in source.unread else None
         return None
 
-    return Home(name, _timezone(), source, target, vms, api_addresses=(api["host"], *api["addresses"]), values_on_k3s=values_on_k3s)
+    addresses = (api["host"], *api["addresses"])
+    zone = read_time_zone(connections.kube("source"), connections.ports.clock.now())
+    return Home(name, _timezone(), source, target, vms, api_addresses=addresses, values_on_k3s=values_on_k3s, zone_of_k3s=zone)
 
 
 def _checkout(given: str, connections: Connections) -> str:
@@ -301,6 +307,8 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     not_simulated = _save(state, home, seen)
     entries = [line for app in home.apps if app.name not in in_plan for line in app_entry(home, app)]
     differences = list(changes({"apps": before, "machines": machines}, now))
+    if home.zone_of_k3s and not value_at(_values(shared_file(folder / "phases", "migration")), "source.timezone") and _uses_local_time(home):
+        differences.append(f"the plan lacks the time zone of K3s. Add below `source:` in phases/migration.yaml: `timezone: {home.zone_of_k3s}`")
     if home.target is not None and f"task: {TALOS_RUNS}" in "".join(
         file.read_text(encoding="utf-8") for file in (folder / "phases").glob("[!.]*.y*ml")
     ):
@@ -310,6 +318,12 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
         read_, _warnings(home), undecided=undecided, faults=faults, changes=differences, entries=entries, not_simulated=not_simulated,
         compares_apps_only=seen is None,
     )  # fmt: skip
+
+
+def _uses_local_time(home: Home) -> bool:
+    """Whether the zone matters to a move. In UTC, only the refusal of a mount asks for it."""
+    specs = (manifest["spec"] if key.kind == "Pod" else pod_spec(key.kind, manifest) for key, manifest in home.source.cluster.items())
+    return not is_utc(home.zone_of_k3s) or any(zone_volumes(spec, "") for spec in specs)
 
 
 def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
@@ -325,8 +339,12 @@ def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
         leave_behind={"objects": texts_at(settings, "leave-behind.objects")},
     )
     planned = assign(home.source.cluster, plan)
-    covered = {app.name for app in home.apps if any(planned.places[key].assignment not in ("unassigned", "platform") for key in app.workloads)}
-    return covered, {name for name, app in planned.apps.items() if not app.workloads}
+    covered = set()
+    for app in home.assignment.apps.values():
+        keys = app.workloads or app.routes or app.of_kind("Service")
+        if any(planned.places[key].assignment not in ("unassigned", "platform") for key in keys):
+            covered.add(app.name)
+    return covered, {name for name, app in planned.apps.items() if not (app.workloads or app.owned)}
 
 
 def _values(file: Path) -> dict[str, Any]:

@@ -227,6 +227,8 @@ class AppInventory:
     network_needs: NetworkNeeds = NetworkNeeds()
     route_namespaces: tuple[str, ...] = ()  # that have no member, but a route of the app or an object that it needs
     adoption: Adoption | None = None  # None: it was read from K3s
+    timezone: str = ""  # of K3s, which the copies of its workloads get; "": the plan has named none
+    zone_mounts: tuple[str, ...] = ()  # "KIND/namespace/name" of the workloads whose copies have the files of that zone from a ConfigMap
 
     def address_of(self, host: Host, side: str) -> str:
         """The address at which a cluster served a host when the move began; "" if it is unknown."""

@@ -223,6 +223,7 @@ class Cluster:
     products: Mapping[str, str] = field(default_factory=dict)  # `gitops` and `ingress`, see `apps/platform/`
     vms: Mapping[str, int] = field(default_factory=dict)  # the VM ids of its machines that are not among the plan's nodes
     names: PlatformNames = PlatformNames()
+    timezone: str = ""  # of the machines of K3s; "": unknown
 
 
 @dataclass(frozen=True)

@@ -43,6 +43,13 @@ def _timezone(text: str) -> str:
     return text
 
 
+def _zone_of_k3s(text: str) -> str:
+    """Kubernetes has to know the name too. This computer also opens `localtime`, and may ignore the case of letters."""
+    if not _timezone(text)[0].isupper():
+        raise ValueError("not the name of a time zone, such as Europe/Berlin")
+    return text
+
+
 def _address(text: str) -> str:
     try:
         ip_address(text)
@@ -178,7 +185,9 @@ class ClusterEntry(Entry):
     volumes: Text | None = Field(None, description="Has no effect: each volume has its own way.", json_schema_extra={"deprecated": True})
 
     def facts(self) -> dict[str, str]:
-        return self.model_dump(exclude={"kind", "uid", "machines", "vms", "volumes", *PRODUCTS, *vars(PlatformNames())}, exclude_none=True)
+        return self.model_dump(
+            exclude={"kind", "uid", "machines", "vms", "volumes", "timezone", *PRODUCTS, *vars(PlatformNames())}, exclude_none=True
+        )
 
     def names(self) -> PlatformNames:
         given = self.model_dump(include=set(vars(PlatformNames())), exclude_none=True)
@@ -188,6 +197,9 @@ class ClusterEntry(Entry):
 
 class SourceEntry(ClusterEntry):
     kind: Literal["k3s"]
+    timezone: Annotated[str, AfterValidator(_zone_of_k3s)] | None = Field(
+        None, description="Time zone of K3s. CronJobs and Pods that follow it keep it on Talos.", examples=["Europe/Berlin"]
+    )
     vms: dict[Name, Annotated[int, Field(ge=100)]] = Field(
         default_factory=dict, description="VM ids in Proxmox VE of the machines of K3s that are not converted. They need a snapshot like the `nodes`."
     )

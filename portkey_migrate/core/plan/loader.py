@@ -429,7 +429,8 @@ def _where(doc: Document, loc: Loc) -> str:
 
 def _cluster(entry: SourceEntry | TargetEntry) -> Cluster:
     products, vms = {role: getattr(entry, role) for role in PRODUCTS}, entry.vms if isinstance(entry, SourceEntry) else {}
-    return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), products, vms, entry.names())
+    timezone = entry.timezone if isinstance(entry, SourceEntry) else None
+    return Cluster(entry.kind, "" if entry.uid == "pending" else entry.uid, entry.facts(), products, vms, entry.names(), timezone or "")
 
 
 # ---- drafts ----

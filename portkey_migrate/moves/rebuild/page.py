@@ -14,6 +14,7 @@ from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, read
 from portkey_migrate.apps.gitops.engine import GitOps, done_tasks
 from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder, path_of
 from portkey_migrate.apps.gitops.takeover import engine_of
+from portkey_migrate.apps.local_time.mounts import CONFIG_MAP_SUFFIX
 from portkey_migrate.apps.platform.installed import InstalledRelease, installed_releases, planned_profiles
 from portkey_migrate.apps.platform.seed import CUSTOM_DNS
 from portkey_migrate.core.cluster.context import Context
@@ -21,6 +22,7 @@ from portkey_migrate.core.model import Plan, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.templates import render
+from portkey_migrate.core.time_zones import is_utc
 from portkey_migrate.moves.rebuild.contents import Contents
 from portkey_migrate.moves.rebuild.platform import Platform, for_the_shell, text_of, values_file
 
@@ -79,6 +81,8 @@ def rebuild_of(
         platform=platform,
         commands="\n".join(map(for_the_shell, platform.commands)),
         saved={key: _stage_of(key, engine) for key in saved},
+        local_zone="" if is_utc(plan.source.timezone) else plan.source.timezone,
+        zone_files=[key for key in saved if key.kind == "ConfigMap" and key.name.endswith(CONFIG_MAP_SUFFIX)],
         has_custom_dns=CUSTOM_DNS in saved,
         addresses=contents.addresses_of_services(),
     )

@@ -44,6 +44,7 @@ PREPARATION = (
     "image-names-are-plain",
     "k3s-does-not-deploy-the-app",
     "kinds-are-served",
+    "local-time-is-kept",
     "no-data-ends-with-a-pod",
     "node-ports-are-free",
     "node-selectors-match",
@@ -93,6 +94,7 @@ CUTOVER = (
     "folders-have-no-other-writers",
     "hosts-answer-before-the-move",
     "image-names-are-plain",
+    "local-time-is-kept",
     "no-data-ends-with-a-pod",
     "node-selectors-match",
     "nothing-else-mounts-the-volume",
@@ -124,6 +126,7 @@ CUTOVER = (
 #: Before an app stops, if everything moves at once. `plan-can-finish` runs them for all apps before the first one stops.
 STOP_AT_ONCE = (
     "host-paths-exist-on-talos",
+    "local-time-is-kept",
     "nothing-else-mounts-the-volume",
     "objects-are-as-prepared",
 )

@@ -13,7 +13,9 @@ MISSING = ("/var/run/k3s", "/var/run/docker.sock", "/var/lib/rancher/k3s/agent",
 
 
 def result_for(clusters, path, **settings):
-    clusters.source.objects["Deployment", "speedtest", "speedtest"]["spec"]["template"]["spec"]["volumes"] = [{"hostPath": {"path": path}}]
+    clusters.source.objects["Deployment", "speedtest", "speedtest"]["spec"]["template"]["spec"]["volumes"] = [
+        {"name": "node", "hostPath": {"path": path}}
+    ]
     context = clusters.context()
     context.app = replace(APP, **settings)
     return check_by_id("host-paths-exist-on-talos").run(context)
@@ -22,8 +24,8 @@ def result_for(clusters, path, **settings):
 @pytest.mark.parametrize(
     ("path", "verdict", "advice"),
     [
-        *((path, "block", "name: TZ") for path in ("/etc/timezone", "/usr/share/zoneinfo/", "/usr/share/zoneinfo/Europe/Berlin")),
-        ("/etc/localtime", "warn", "name: TZ"),
+        *((path, "block", "timezone: NAME") for path in ("/etc/timezone", "/usr/share/zoneinfo/", "/usr/share/zoneinfo/Europe/Berlin")),
+        ("/etc/localtime", "ok", ""),
         (SOCKET, "block", "/run/containerd/containerd.sock"),
         *((path, "block", f"leave-behind: [{path}]") for path in MISSING),
         *((path, "ok", "") for path in PRESENT),

@@ -68,6 +68,7 @@ class Cluster(ClusterApi):
         super().__init__(machine.name, machine.address, machine.folder / distribution.name)
         self.machine, self.distribution, self._components = machine, distribution, components
         self.network, self.has_cilium = network, network == "cilium"
+        self.timezone = "Etc/UTC"  # of its servers and nodes, from their next start
         self._token = secrets.token_hex(16)
         self._session.headers["Authorization"] = f"Bearer {self._token}"
         self._controllers = []
@@ -118,7 +119,7 @@ class Cluster(ClusterApi):
 
     def _start_server(self, name, *flags, **options):
         arguments = [f"--{option.replace('_', '-')}={value}" for option, value in options.items()]
-        self.machine.start(name, [programs.find(name), *flags, *arguments], GO_SETTINGS)
+        self.machine.start(name, [programs.find(name), *flags, *arguments], {**GO_SETTINGS, "TZ": self.timezone})
 
     def _start_datastore(self):
         """K3s with one server keeps its objects in SQLite, behind kine."""

@@ -129,6 +129,7 @@ def _prepare(cluster, machine, folder):
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
+    shutil.copyfile(f"/usr/share/zoneinfo/{cluster.timezone}", folder / "localtime")
     for program in ("crun", "bin/mount"):
         (folder / program).chmod(0o755)
     for name in ("log", "tmp", "lib/kubelet"):

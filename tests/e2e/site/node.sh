@@ -10,6 +10,7 @@ mount -t tmpfs -o mode=755 tmpfs /run
 mkdir /run/lock /run/netns /run/proc
 mount --bind "$var" /var
 mount --bind "$configuration/os-release" /etc/os-release
+[ ! -e /etc/localtime ] || mount --bind "$configuration/localtime" /etc/localtime
 
 # The control groups and the kernel's settings belong to the computer that runs the tests, so the node may only read them. Those of the
 # network are the node's own. crun refuses a mixture of both versions of control groups.

@@ -83,13 +83,13 @@ def test_machine_that_talos_does_not_fit_blocks_the_downtime(tmp_path, printed, 
         assert operator.leaks("kept-secret") == []
 
 
-def test_time_zone_of_the_node_blocks_the_downtime(tmp_path):
+def test_time_zone_of_the_node_blocks_the_downtime_while_the_plan_does_not_name_it(tmp_path):
     def mount(world):
         pods = {"spec": {"volumes": [{"name": "zone", "hostPath": {"path": "/etc/timezone"}}]}}
         world.store.patch("source", "Deployment", "blog", "blog", {"spec": {"template": pods}}, INITIAL_WRITER)
 
     with home_with(tmp_path, mount) as operator:
-        assert "name: TZ" in refusal(operator, "preflight")
+        assert "timezone: NAME" in refusal(operator, "preflight")
         assert "blog mounts /etc/timezone" in refusal(operator, *BEGIN)
 
 

@@ -10,7 +10,7 @@ app:
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
-    host-paths-exist-on-talos
+    local-time-is-kept host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
@@ -20,7 +20,7 @@ app:
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
-    target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
+    target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
@@ -29,7 +29,7 @@ app:
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
-    target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained
+    target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
@@ -45,7 +45,7 @@ app:
   resolve forgotten stays: operator-agrees
 app, all at once:
   advance planned prepared: *app-prepared
-  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos
+  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees

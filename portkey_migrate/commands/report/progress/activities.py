@@ -26,7 +26,7 @@ _STEPS = (
     ("Connect the clusters", "Disconnect the clusters", "entrance-namespace entrance-authority entrance-secret entrance-service entrance-deployment"),
     ("Connect the clusters", "Disconnect the clusters", "entrance-detour"),
     ("Let it call other apps", "Remove the stand-ins", "stand-in stand-in-copy stand-in-namespace"),
-    ("Create its objects on Talos", "Delete its objects on Talos", "object secret labelled-secret staged-sync link-top-folder"),
+    ("Create its objects on Talos", "Delete its objects on Talos", "object secret labelled-secret zone-files staged-sync link-top-folder"),
     ("Create its objects on Talos", "Delete its objects on Talos", "retain volume claim empty-claim missing-claim folder-volume folder-claim"),
     ("Create placeholders on Talos", "", "placeholder"),
     ("Pull its images on K3s", "", "pull-images"),

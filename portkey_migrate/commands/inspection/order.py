@@ -12,6 +12,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import quantity
+from portkey_migrate.apps.workloads.essential_programs import is_essential
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.core.model import App, Cluster, Node, Plan
 from portkey_migrate.core.model.plan import AllAtOnce
@@ -49,8 +50,18 @@ def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapp
     needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""))
     gigabytes = {name: sum(pod.requests["memory"] for pod in app.on_k3s) // GIB for name, app in needs.apps.items()}
     small = sorted(by_risk, key=lambda name: (gigabytes[name], name not in simple))
-    first = sorted(small, key=lambda name: (not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]]))
+    needed = needed_by_others(assignment)
+    first = sorted(small, key=lambda name: (needed[name], not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]]))
     return Search(needs, [*machines], together, first)
+
+
+def needed_by_others(assignment: Assignment) -> dict[str, int]:
+    """For each app: 2 if the whole home can depend on it, 1 if another app calls it, else 0."""
+    called: set[str] = set()
+    for workload in assignment.index.workloads:
+        for service in assignment.calls_of(workload):
+            called |= {*assignment.places[service].apps} - {*assignment.places[workload].apps}
+    return {name: 2 if is_essential(app, assignment) else int(name in called) for name, app in assignment.apps.items()}
 
 
 def nodes_named_by_apps(needs: Needs) -> list[str]:

@@ -1,0 +1,27 @@
+"""Recognizes the apps on which a whole home can depend: DNS, a VPN, a login server, passwords and home automation."""
+
+from __future__ import annotations
+
+import re
+
+from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.core.cluster.programs import image_name
+from portkey_migrate.core.model import value_at
+
+#: Parts of the names of images and of apps.
+VPN = r"wireguard|wg-easy|wg-portal|wg-access|openvpn|tailscale|headscale|netbird|zerotier|nebula|twingate|strongswan|ipsec|\bvpn\b"
+_DNS = r"pi-?hole|adguard|blocky|dnsmasq|unbound|technitium|coredns|bind9|powerdns|\bp?dns\b"
+_LOGIN = r"authelia|authentik|keycloak|kanidm|zitadel|ldap|pocket-id|oauth2-proxy|forward-auth|tinyauth|\b(dex|sso|auth)\b"
+_PASSWORDS = r"vaultwarden|bitwarden|passbolt|psono|1password|onepassword|openbao|\b(vault|passwords)\b"
+_AUTOMATION = r"home-?(assistant|automation|bridge)|openhab|domoticz|iobroker|node-?red|zigbee|zwave|deconz|mosquitto|emqx|mqtt|matter-server"
+_ESSENTIAL = re.compile(f"{VPN}|{_DNS}|{_LOGIN}|{_PASSWORDS}|{_AUTOMATION}")
+#: Of DNS, DHCP, IPsec, OpenVPN, MQTT and WireGuard.
+_PORTS = {53, 67, 500, 1194, 1883, 51820}
+
+
+def is_essential(app: AssignedApp, assignment: Assignment) -> bool:
+    for key in app.of_kind("Service"):
+        if any(port["port"] in _PORTS for port in value_at(assignment.objects[key], "spec.ports") or ()):
+            return True
+    images = [image_name(program.image) for program in assignment.programs_of(*app.workloads) if program.keeps_running]
+    return any(map(_ESSENTIAL.search, [app.name, *images]))

@@ -6,6 +6,7 @@ import re
 import sys
 
 from portkey_migrate.core.checks import NO_DATA, SAME_VOLUME, WITH_DATA, CheckDefinition
+from portkey_migrate.core.model.losses import LOSSES
 from portkey_migrate.moves.registry import CHECKS
 
 _HEAD = """# The checks
@@ -54,7 +55,9 @@ def row(check: CheckDefinition) -> str:
 
 
 def page() -> str:
-    return _HEAD + "\n".join(row(check) for check in CHECKS.values()) + "\n"
+    checks = "".join(f"{row(check)}\n" for check in CHECKS.values())
+    losses = "".join(f"| `{name}` | {meaning} |\n" for name, meaning in LOSSES.items())
+    return f"{_HEAD}{checks}\n## Known losses\n\n| in [`accept-losses`](plan.md#known-losses) | what ends |\n|---|---|\n{losses}"
 
 
 if __name__ == "__main__":

@@ -77,6 +77,7 @@ class Result(_OfSubject):
     attempt: NotRequired[int]
     kept: NotRequired[str]  # what a rollback has left in place
     guard: NotRequired[bool]  # an entry check, which runs before the transition is recorded
+    repeated: NotRequired[bool]  # a warning that was printed before
 
 
 class Down(_OfSubject):

@@ -99,6 +99,31 @@ class Transport(Protocol):
         ...
 
 
+@dataclass(frozen=True)
+class DnsReply:
+    """What a DNS server has answered to a query for the addresses of a name."""
+
+    code: str  # such as NOERROR or NXDOMAIN; "": there was no answer, and `error` says why
+    has_address: bool = False
+    error: str = ""
+
+
+class HomeNetwork(Protocol):
+    """The network as this computer sees it."""
+
+    def query(self, address: str, port: int, name: str, timeout: float) -> DnsReply:
+        """Asks one server over UDP."""
+        ...
+
+    def name_servers(self) -> Sequence[str]:
+        """The addresses of the servers that this computer asks."""
+        ...
+
+    def tunnel_to(self, address: str) -> str:
+        """The name of the VPN device through which this computer reaches an address, or ""."""
+        ...
+
+
 #: Exit statuses as a shell and timeout(1) use them.
 TIMED_OUT, NOT_EXECUTABLE, NOT_FOUND, INTERRUPTED = 124, 126, 127, 130
 
@@ -213,3 +238,4 @@ class Ports:
     ids: Ids
     operator: OperatorPrompt
     committed: Callable[[], None] = lambda: None  # called after each commit of the journal, where the lab can stop the program
+    network: HomeNetwork | None = None  # None: the lab, which has no DNS server and no VPN

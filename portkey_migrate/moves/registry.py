@@ -52,9 +52,9 @@ from portkey_migrate.moves.recipes import adopted
 from portkey_migrate.moves.rollback import checks as rollback_checks
 from portkey_migrate.moves.trial import steps as trial_steps
 from portkey_migrate.moves.trial import volumes as trial_volumes
-from portkey_migrate.traffic import dns, external_dns, network_needs, policies_on_talos, routes
+from portkey_migrate.traffic import dns, external_dns, name_servers, network_needs, own_connection, policies_on_talos, routes
 from portkey_migrate.traffic.addresses import checks as addresses_checks
-from portkey_migrate.traffic.addresses import ingress_address
+from portkey_migrate.traffic.addresses import ingress_address, sharing
 from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers import trusted_proxies
@@ -66,6 +66,7 @@ from portkey_migrate.traffic.relays import checks as relays_checks
 from portkey_migrate.traffic.relays import steps as relays_steps
 from portkey_migrate.traffic.stand_ins import checks as stand_ins_checks
 from portkey_migrate.traffic.stand_ins import steps as stand_ins_steps
+from portkey_migrate.traffic.udp import steps as udp_steps
 
 #: The files that define steps or checks. tests/architecture/test_registries.py names a file that is missing here.
 MODULES = (
@@ -77,6 +78,7 @@ MODULES = (
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
     selections, ingress_switch, open_connections, trusted_proxies, policies_on_talos,
+    udp_steps, sharing, name_servers, own_connection,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     definitions, retention, storage_test, writers, disks_steps, pod_files,

@@ -22,11 +22,12 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Question, Recipe
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Host, Ref, Side, Task, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.traffic.name_servers import NO_ADDRESS, ending_name_servers, resolved_before
 from portkey_migrate.traffic.relays.entrance import SIDES
 
 # ---- look-ups ----
@@ -120,6 +121,8 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
     names = look_up(context, [inventory_of(context)], as_recorded=context.rolling_back)
     wrong = [name for name in names if name.leads_to(other) and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": side}
+    if lost := [name.name for name in names if not name.sides and name.name in resolved_before(context)]:
+        return warn(f"{listed(lost, _SHOWN)} had an address before the move, and has none now", NO_ADDRESS, **values)
     if not wrong:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
     if inventory_of(context).strategy != ROLLING:
@@ -145,6 +148,10 @@ def no_name_needs_talos(context: Context) -> CheckResult:
 @check(real_case=_REAL_CASE, when="moving", sources=_SOURCES)
 def no_name_ends_with_k3s(context: Context) -> CheckResult:
     """No host name of an app leads to an address that ends with K3s. The operator confirms each name that leads to neither cluster."""
+    return worst_of([_no_host_name_ends(context), *ending_name_servers(context)], ok())
+
+
+def _no_host_name_ends(context: Context) -> CheckResult:
     if context.machine is not None and not context.machine.is_last_server:
         return _no_name_leads_to_the_machine(context, context.machine.address)
     if context.machine is not None and not all(context.migration.reached(f"app/{name}", "committed") for name in context.plan.apps):

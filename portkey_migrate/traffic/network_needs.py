@@ -7,14 +7,17 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.named_addresses import networks_in
+from portkey_migrate.core.cluster.workloads import containers_of, is_off, pod_spec
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.model import Member, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -91,66 +94,122 @@ def _network(manifest: Mapping[str, Any] | None, path: str) -> IPv4Network | Non
 
 
 # ---- checks ----
-# They warn, because only the operator knows whether a need matters.
 
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
+_LOSSES_CASE = "test_home_dns.py::test_what_cannot_be_forwarded_blocks_until_the_plan_accepts_it"
 _CONNECTIONS = "facts/kubernetes#connections-between-clusters"
 
 
-@check(blocks=False, real_case=_REAL_CASE, reads=("source",), sources=_CONNECTIONS)
+def counted(problems: Sequence[CheckResult], otherwise: str, cluster: str) -> CheckResult:
+    """The worst of the problems that a check has found, with their number."""
+    result = worst_of(problems, ok(otherwise))
+    return result.changed(values={**result.values, "value": len(problems), "threshold": 0, "cluster": cluster})
+
+
+@check(blocks=False, losses=("udp-clients", "udp-calls"), real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
 def app_needs_no_udp_relay(context: Context) -> CheckResult:
-    """No UDP has to pass from one cluster to the other. A relay carries only TCP."""
+    """All UDP of the app moves with its address, or is forwarded between the clusters."""
     inventory = inventory_of(context)
     if inventory.strategy != ROLLING:
         return skip("the clusters never run together", cluster="source")
-    needs, fixes = inventory.network_needs, []
-    ports = [port for port in inventory.open_ports if port.protocol != TCP and not port.moves]
+    ports = [port for port in inventory.open_ports if port.protocol != TCP and not port.moves and not port.is_forwarded]
     places = [f"{port.addresses[0]}:{port.port}" if port.addresses else f"node port {port.node_port}" for port in ports]
     places += [f"{host.kind.partition('.')[0]} {host.ingress}" for host in inventory.hosts if host.protocol == UDP]
-    outside = [f"after the switchover, K3s no longer answers UDP at {listed(list(dict.fromkeys(places)))}"] if places else []
-    if outside:
-        fixes.append("at the switchover, give these clients an address of Talos. Only an address of MetalLB or Cilium moves with an app")
-    inside = [f"Pods of the other cluster cannot reach the UDP ports of {listed(needs.udp_services)}"] if needs.udp_services else []
-    inside += [f"the app reaches the UDP ports of {listed(needs.udp_calls)} only if both run on one cluster"] if needs.udp_calls else []
-    if inside:
-        fixes.append("if Pods call each other by UDP, make them one app in phases/apps.yaml, or let them use TCP or the address of a load balancer")
-    values = {"value": len(outside) + len(inside), "threshold": 0, "cluster": "source"}
-    if not fixes:
-        return ok("the app uses no UDP between the clusters", **values)
-    note = {FOR_THE_QUESTION: f"A{outside[0][1:]}."} if outside else {}
-    return warn("; ".join([*outside, *inside]), fixes, **values, **note)
+    problems = []
+    if places:
+        what = f"after the switchover, K3s no longer answers UDP at {listed(list(dict.fromkeys(places)))}, and after a rollback Talos does not"
+        problems.append(known_loss(context, "udp-clients", f"{what}. Its clients have to know an address of each cluster"))
+    if calls := list(_ending_udp_calls(context)):
+        fix = "make them one app in phases/apps.yaml"
+        problems.append(known_loss(context, "udp-calls", f"until both have moved, {listed(calls)} by UDP", fix))
+    return counted(problems, "no UDP of the app ends with its move", "source")
 
 
-@check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources=_CONNECTIONS)
+def _ending_udp_calls(context: Context) -> Iterator[str]:
+    """Those with an app that stays on K3s. A Service that also has a port for TCP alone is usually called there."""
+    inventory = inventory_of(context)
+    needs = inventory.network_needs
+    forwarded = {f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_forwarded}
+    called = [name for name in needs.udp_services if needs.callers and name not in forwarded]
+    for name in (*called, *needs.udp_calls):
+        assignment = read_assignment(context, context.app)
+        service = ObjectKey.parse(f"Service/{name}")
+        ports = grouped((port["port"], port.get("protocol") or TCP) for port in value_at(assignment.objects.get(service), "spec.ports") or ())
+        if not ports or [TCP] in ports.values():
+            continue
+        if name in called:
+            callers = _callers_by_service(assignment).get(service, ())
+            yield from (f"{key.name} cannot call {name}" for key in callers if _stays_on_k3s(key, assignment, context))
+        elif _stays_on_k3s(service, assignment, context):
+            yield f"the app cannot call {name}"
+
+
+def _stays_on_k3s(key: ObjectKey, assignment: Assignment, context: Context) -> bool:
+    subjects = [f"app/{app}" for app in assignment.places[key].apps]
+    return context.subject not in subjects and any(not context.migration.reached(subject, "routed") for subject in subjects)
+
+
+@check(blocks=False, losses=("client-address",), real_case=_REAL_CASE, needs_target=False, sources=_CONNECTIONS)
 def app_needs_no_peer_address(context: Context) -> CheckResult:
-    """Nothing shows that the app reads the address of its TCP peer, which is that of an entrance behind a relay, and in another network on Talos."""
-    inventory, sentences, fixes = inventory_of(context), [], []
+    """Nothing shows that the app reads the address of its peer, which is another one behind a relay, and in another network on Talos."""
+    inventory = inventory_of(context)
+    problems = []
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
     if local and inventory.strategy == ROLLING:
-        sentences.append(f"{listed(list(local))} has externalTrafficPolicy Local, but clients that use K3s arrive with the address of a Pod of Talos")
-        fixes.append("if the app admits or bans clients by their address, give them an address of Talos at the switchover")
+        what = f"{listed(list(local))} has externalTrafficPolicy Local, but the app sees one private address for all clients that still use K3s"
+        problems.append(known_loss(context, "client-address", f"{what}. Until they use Talos, it cannot admit or ban them by their address"))
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
-        sentences, fixes = [risk], [POD_ON_EACH_NODE]
+        problems.append(warn(risk, POD_ON_EACH_NODE))
     of_target = networks_of_nodes(context, "target") if inventory.network_needs.pod_networks and context.has_target else []
     named = [network for text in inventory.network_needs.pod_networks if (network := ipv4_network(text))]
     if named and not (of_target and all(any(map(network.subnet_of, named)) for network in of_target)):
         new = f"Pods of Talos are in {pod_network(of_target)}" if of_target else "Pods of Talos may be in another one"
-        sentences.append(f"the settings of the app name {listed(inventory.network_needs.pod_networks)}, which includes Pods of K3s. {new}")
-        fixes.append("if that is a list of trusted proxies or clients, add the Pod network of Talos before the move")
-    values = {"value": len(sentences), "threshold": 0, "cluster": "both"}
-    return warn("; ".join(sentences), fixes, **values) if sentences else ok("nothing shows that the app needs the address of its peer", **values)
+        what = f"the settings of the app name {listed(inventory.network_needs.pod_networks)}, which includes Pods of K3s. {new}"
+        problems.append(warn(what, "if that is a list of trusted proxies or clients, add the Pod network of Talos before the move"))
+    return counted(problems, "nothing shows that the app needs the address of its peer", "both")
 
 
-@check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
+@check(blocks=False, losses=("cluster-ip",), real_case=_REAL_CASE, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
 def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     """The app names no cluster IP in its settings, and no Service of it has a fixed one, unless that Service has the same on Talos."""
-    changing = [
-        f"{address} (Service {service})"
-        for address, service in inventory_of(context).network_needs.cluster_ips.items()
-        if not context.has_target or value_at(context.get(Ref("target", "Service", *service.split("/"))).object, "spec.clusterIP") != address
-    ]
-    values = {"value": len(changing), "threshold": 0, "cluster": "both"}
+    named = inventory_of(context).network_needs.cluster_ips.items()
+    changing = [f"{address} (Service {service})" for address, service in named if not _keeps_its_address(service, address, context)]
+    values: dict[str, Any] = {"value": len(changing), "threshold": 0, "cluster": "both"}
     if changing:
-        fix = "before the move, use the name of the Service in place of its address, and remove `clusterIP` from its manifest"
-        return warn(f"the app names or fixes the cluster IP {listed(changing)}, which is another one on Talos", fix, **values)
+        what = f"the app names or fixes the cluster IP {listed(changing)}, which is another one on Talos"
+        fix = "use the name of the Service in place of its address. Create a Service with a fixed `clusterIP` again without it"
+        return known_loss(context, "cluster-ip", what, fix, **values)
     return ok("the app depends on no cluster IP", **values)
+
+
+def _keeps_its_address(service: str, address: str, context: Context) -> bool:
+    """The API server and DNS have the same place in each network for Services."""
+    if context.has_target:
+        return bool(value_at(context.get(Ref("target", "Service", *service.split("/"))).object, "spec.clusterIP") == address)
+    planned = ipv4_network(context.plan.target.facts.get("services", ""))
+    place = {"default/kubernetes": 1, "kube-system/kube-dns": 10}.get(service)
+    return planned is not None and place is not None and str(planned.network_address + place) == address
+
+
+@check(blocks=False, losses=("host-ports",), real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
+def app_needs_no_host_port(context: Context) -> CheckResult:
+    """No workload of the app serves at a port of its node, where nothing can forward its clients."""
+    inventory = inventory_of(context)
+    if inventory.strategy != ROLLING:
+        return skip("each machine keeps its address", cluster="source")
+    problems = []
+    if on_nodes := [f"{member.kind} {member.name}" for member in inventory.members if _uses_ports_of_nodes(member, context)]:
+        what = f"{listed(on_nodes)} uses hostNetwork or a hostPort. Its clients there need the address of its node of Talos after the switchover"
+        problems.append(known_loss(context, "host-ports", f"{what}, and the old one after a rollback"))
+    return counted(problems, "the app opens no port of a node", "source")
+
+
+def _uses_ports_of_nodes(member: Member, context: Context) -> bool:
+    """A DaemonSet in the network of its node that declares no port is an agent of that node."""
+    workloads = (found for found in context.list("source", member.kind, member.namespace) if found["metadata"]["name"] == member.name)
+    spec = pod_spec(member.kind, next(workloads, None))
+    ports: list[Mapping[str, Any]] = []
+    for container in containers_of(spec):
+        ports += container.get("ports") or []
+    serves = bool(spec.get("hostNetwork")) and (bool(ports) or member.kind not in ("DaemonSet", "CronJob"))
+    return not is_off(member) and (serves or any(port.get("hostPort") for port in ports))

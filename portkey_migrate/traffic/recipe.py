@@ -34,6 +34,7 @@ from portkey_migrate.traffic.relays.steps import (
     Settle,
     StandByRelay,
 )
+from portkey_migrate.traffic.udp import steps as udp
 
 #: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik can take 2 s, and ingress-nginx 4.3 s (docs/facts).
 _SETTLE, _SETTLE_OF_NGINX = 3.0, 5.0
@@ -56,7 +57,8 @@ class Traffic:
     def prepare(self, *, stops: bool) -> list[Item]:
         """After the entrances and the objects of the app exist on Talos. Its routes and Services there lead to K3s from then on."""
         relays = (step for relay in self.inventory.relays for side in SIDES for step in (*way_from(side, relay), *keep_connections(side, relay)))
-        return [*guard_standby(self.inventory), *relays, Check("relays-are-ready")] if self.inventory.relays else []
+        for_tcp: list[Item] = [*guard_standby(self.inventory), *relays, Check("relays-are-ready")] if self.inventory.relays else []
+        return [*udp.prepare(self.inventory), *for_tcp]
 
     def remove(self, *, stops: bool) -> list[Item]:
         return undo(self.prepare(stops=stops))
@@ -73,6 +75,7 @@ class Traffic:
             items += [*self._divert(side, inner, _RULES_OF_NODES), item]
         restored = (RestoreSelector(side, step.namespace, step.service) for step in items if isinstance(step, SelectOnlyRelays))
         items += [*self._activate(side, others), *restored, *undo(self._bridges(side, self._holding) if side == "target" else [])]
+        items += udp.forward(side, self.inventory)
         return [item for n, item in enumerate(items) if item.name not in (earlier.name for earlier in items[:n])]  # workloads can share a Service
 
     def _divert(self, side: Side, relays: Sequence[Relay], settle: float) -> list[Item]:
@@ -107,7 +110,7 @@ class Traffic:
         """A move that has failed in `stop` has left Services with another selector."""
         leaving = [relay for relay in self.inventory.relays if relay.bridged_services or relay not in self._holding]
         selectors = [*self.beside_source(), *undo(self._select_only_app(side))] if side == "source" else []
-        return [*selectors, *self._bridges(side, self._holding), *self._stand_by(side, leaving)]
+        return [*selectors, *udp.serve(side, self.inventory), *self._bridges(side, self._holding), *self._stand_by(side, leaving)]
 
     def after_start(self, side: Side) -> list[Item]:
         """A Service lists a ready Pod a moment later, and must not be empty meanwhile."""
@@ -170,12 +173,12 @@ class Traffic:
     def beside_target(self) -> list[Item]:
         """After the app has started on Talos, which then serves its own users and callers."""
         steps = [StandByRelay("target", relay) for relay in self.inventory.relays if not relay.bridged_services]
-        return [*self._until_forgotten(steps), *self._end_bridges("target")]
+        return [*self._until_forgotten(steps), *self._end_bridges("target"), *udp.serve("target", self.inventory)]
 
     def hand_over(self) -> list[Item]:
         """Each cluster serves itself while no relay is active, so both can be closed for a moment."""
         activate = self._each(ActivateRelay, "source", self._settle("source"), "routes:target", "routes:source")
-        return [*self._each(CloseTo, "source", _SETTLE), *self._each(OpenTo, "target", _SETTLE), *activate]
+        return [*self._each(CloseTo, "source", _SETTLE), *self._each(OpenTo, "target", _SETTLE), *udp.forward("source", self.inventory), *activate]
 
     def beside_source(self) -> list[Item]:
         """After the app has started on K3s again. A move that has stopped in `around_stop` has left Services that select only relays."""
@@ -187,6 +190,8 @@ class Traffic:
         return [
             *self._end_bridges("source"),
             *map(Undo, self._until_forgotten(activations)),
+            *udp.serve("source", self.inventory),
+            *udp.forward("target", self.inventory),
             *undo([*self._each(CloseTo, "source", _SETTLE), *self._each(OpenTo, "target", _SETTLE)]),
             *undo([*self._bridges("target", self.inventory.relays), *self._each(StandByRelay, "target", self._settle("target"))]),
         ]

@@ -24,11 +24,12 @@ PLACES: dict[str, tuple[str, ...]] = {
         "systems/local/certificate_details.py",
         "systems/talos/client_files.py",
     ),
+    "dns": ("systems/local/home_network.py",),
     "filelock": ("journal/lock.py",),
     "jinja2": ("commands/web/", "core/templates.py"),
     "kubernetes": ("systems/kube/",),
     "proxmoxer": ("systems/proxmox/",),
-    "psutil": ("journal/file.py", "commands/session/commands.py"),
+    "psutil": ("journal/file.py", "commands/session/commands.py", "systems/local/home_network.py"),
     "pydantic": ("core/plan/", "core/model/stored_values.py"),
     "pydantic_core": ("core/model/stored_values.py",),
     "pyrage": ("journal/age_passphrase.py", "journal/encryption.py"),
@@ -59,7 +60,7 @@ PLACES: dict[str, tuple[str, ...]] = {
     ),
 }
 #: Packages that are imported under another name.
-IMPORTED_AS = {"pyyaml": "yaml"}
+IMPORTED_AS = {"dnspython": "dns", "pyyaml": "yaml"}
 
 
 def imported_libraries(source: str) -> Iterator[str]:

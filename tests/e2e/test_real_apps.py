@@ -47,6 +47,8 @@ def write_plan(case):
     # The Pods of an operator that an earlier test has removed can still be ending.
     settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))
     case.migrate(f"pin --replace --confirm {PLAN_NAME}")
+    if "dnsmasq" in apps:
+        assert case.accept_losses(case.migrate("preflight app dnsmasq", status=3)) == ["app/dnsmasq:client-address"]
     return set(apps)
 
 

@@ -113,7 +113,7 @@ class Home:
         """That of a new command, which has the record only from the journal."""
         real = RealTransport()
         transport = SimpleNamespace(try_port=real.try_port, resolve=lambda name: self.dns.get(name, ()))
-        ports = SimpleNamespace(transport=transport, tasks=RealTasks())
+        ports = SimpleNamespace(transport=transport, tasks=RealTasks(), network=None)
         values = {"fetcher": self.fetch, "ports": ports, "observations": {}}
         context = replace(self.clusters.context(), **{**values, **settings})
         context.migration.passed_entry_check = lambda *_: self.recorded

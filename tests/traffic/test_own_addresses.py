@@ -69,7 +69,7 @@ def test_only_an_address_of_a_pool_that_the_app_has_alone_moves(objects, target,
     clusters = clusters_with(*objects, target=target)
     assert {port.moves for port in clusters.inventory().open_ports} == {moves}
     assert clusters.check("clients-know-the-address").verdict == ("ok" if moves else "warn")
-    assert ("K3s no longer answers UDP" in clusters.check("app-needs-no-udp-relay").message) != moves
+    assert [port.is_forwarded for port in clusters.inventory().open_ports[:2]] == [not moves, False]
 
 
 @pytest.mark.parametrize(
@@ -187,7 +187,9 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
 @pytest.mark.parametrize(
     ("check", "objects", "message"),
     [
-        ("app-needs-no-udp-relay", [service("wiki", "wiki", ports=PORTS[:1])], "cannot reach the UDP ports of wiki/wiki"),
+        ("app-needs-no-udp-relay", [service("wiki", "wiki", ports=PORTS[:1])], ""),
+        ("app-needs-no-udp-relay", [own("192.0.2.100", ports=[{"port": 53, "protocol": "UDP"}])], "no longer answers UDP at 192.0.2.100:53"),
+        ("app-needs-no-udp-relay", [own("192.0.2.100", externalTrafficPolicy="Local")], ""),
         ("app-needs-no-peer-address", [own("192.0.2.10", externalTrafficPolicy="Local")], "wiki/wiki has externalTrafficPolicy Local"),
         ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["127.0.0.1,10.42.0.0/16"])], "name 10.42.0.0/16"),
         ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["10.42.0.0/16 10.244.0.0/16"])], ""),
@@ -197,12 +199,12 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
         ("app-needs-no-cluster-ip", [API_SERVER, service("wiki", "wiki", clusterIP="10.43.0.53")], "10.43.0.53 (Service wiki/wiki)"),
         ("app-needs-no-cluster-ip", [API_SERVER, service("wiki", "wiki", clusterIP="10.43.7.53")], ""),
         ("target-enforces-policies", [manifest("NetworkPolicy/wiki/closed", {"podSelector": {}})], "wiki/closed would keep nobody out"),
-        ("clients-know-the-address", [workload("Deployment/wiki/wiki", pods={"hostNetwork": True})], "Deployment wiki uses hostNetwork"),
+        ("app-needs-no-host-port", [workload("Deployment/wiki/wiki", pods={"hostNetwork": True})], "Deployment wiki uses hostNetwork"),
     ],
 )
-def test_what_cannot_be_carried_is_said_with_a_remedy(check, objects, message):
+def test_what_cannot_be_carried_is_said(check, objects, message):
     result = clusters_with(*objects).check(check)
-    assert (result.verdict, message in result.message, bool(result.fix)) == ("warn" if message else "ok", True, bool(message)), result.message
+    assert (result.verdict, message in result.message) == ("warn" if message else "ok", True), result.message
 
 
 @pytest.mark.parametrize(("is_announced", "deployed_by", "verdict"), [(False, FLUX, "ok"), (True, (), "warn"), (True, FLUX, "block")])
@@ -218,10 +220,13 @@ def test_policies_need_a_program_that_enforces_them():
     assert clusters_with(policy, target=[agent]).check("target-enforces-policies").verdict == "ok"
 
 
-def test_udp_port_of_an_app_that_it_calls_is_named():
-    others = [workload("Deployment/logs/logs"), service("logs", "logs", ports=[{"port": 514, "protocol": "UDP"}])]
-    clusters = clusters_with(*others, workload("Deployment/wiki/wiki", env=["udp://logs.logs:514"]))
-    assert "UDP ports of logs/logs only if both run on one cluster" in clusters.check("app-needs-no-udp-relay").message
+@pytest.mark.parametrize(("tcp_port", "verdict"), [(514, "warn"), (80, "ok")])
+@pytest.mark.parametrize(("caller", "server"), [("wiki", "logs"), ("logs", "wiki")])
+def test_call_is_lost_if_each_port_of_its_service_has_udp(caller, server, tcp_port, verdict):
+    called = [workload(f"Deployment/{server}/{server}"), service(server, server, ports=[{"port": 514, "protocol": "UDP"}, {"port": tcp_port}])]
+    clusters = clusters_with(*called, workload(f"Deployment/{caller}/{caller}", env=[f"{server}.{server}:{tcp_port}"]))
+    clusters.plan = replace(clusters.plan, apps={**clusters.plan.apps, "logs": replace(clusters.app, name="logs")})
+    assert clusters.check("app-needs-no-udp-relay").verdict == verdict
 
 
 @pytest.mark.parametrize(("policy", "nodes"), [("Local", ["first"]), ("Cluster", None)])

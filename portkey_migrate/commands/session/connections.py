@@ -317,9 +317,10 @@ def environment(options: Options, plan: Plan) -> Connections:
         ports = Ports(lab.clock, lab.tasks, lab.transport, lab.run, lab.ids, Prompter(answers, lab.prompt), lab.committed)
         own = Path(socket).with_name("settings.yaml")  # not in state/: settings can name commands, and a cloned repository may contain that folder
         return connections(lab.world, logged(ports), load_settings(plan.name, options, file=own), close=lab.connection.close)
+    from portkey_migrate.systems.local.home_network import RealHomeNetwork
     from portkey_migrate.systems.local.real import RealClock, RealIds, RealRun, RealTasks, RealTransport
 
-    ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None))
+    ports = Ports(RealClock(), RealTasks(), RealTransport(), RealRun(), RealIds(), Prompter(options, None), network=RealHomeNetwork())
     return connections("real", logged(ports), load_settings(plan.name, options))
 
 

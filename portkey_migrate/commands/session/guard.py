@@ -28,6 +28,7 @@ from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.moves.triggers.refresh import find_outdated
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers.record import Severity
+from portkey_migrate.traffic.name_servers import dns_since_the_move
 
 if TYPE_CHECKING:
     from portkey_migrate.commands.session.viewer import Viewer
@@ -156,6 +157,7 @@ class Guard:
         if not isinstance(inventory, AppInventory):
             return
         yield from _answers(subject, context)
+        yield from _names(subject, context)
         if "source" not in context.sides:
             return
         source, _ = platforms.clusters_of(inventory.platforms)
@@ -193,6 +195,15 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
         remedy = result.fixes[0].text.removesuffix(":") if result.fixes else ""
         text = f"{result.message}." + (f" Likely remedy: {remedy}." if remedy else "")
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
+
+
+def _names(subject: Subject, context: Context) -> Iterator[Finding]:
+    result = dns_since_the_move(context)
+    if result.verdict == "not-yet":
+        result = repeat_until_final(context, partial(dns_since_the_move, context), _RESTART)
+    if not result.passes:
+        title = f"Names no longer resolve since the move of {subject.name}"
+        yield Finding(f"{subject.id}:dns", messages.problem(subject.id, title, f"{result.message}."), is_wrong=True)
 
 
 def _is_open_again(context: Context, fences: Sequence[Fence]) -> bool:

@@ -96,6 +96,8 @@ class OpenPort:
     addresses: tuple[str, ...] = ()  # of its load balancer on the source
     moves: bool = False  # these addresses are from a pool and move with the app. Else they are those of nodes, and end with K3s
     is_local: bool = False  # `externalTrafficPolicy: Local`: only a node that has a Pod of the Service answers
+    is_forwarded: bool = False  # it is a UDP port that each cluster leads to the one on which the app runs (`traffic/udp`)
+    sharing_key: str = ""  # the same for all Services that get one new address on Talos; "": it has its address alone, or that moves
 
     def service_ref(self, side: str) -> Ref:
         return Ref(side, "Service", self.namespace, self.service)

@@ -7,6 +7,8 @@ from typing import NamedTuple
 LOSSES = {
     "udp-clients": "UDP or SCTP at an address of K3s that can neither move nor be forwarded",
     "udp-calls": "UDP between two apps while they run on different clusters",
+    "own-connection": "a name or a VPN that the move itself may need, and that ends with the app's downtime",
+    "backup-repository": "the backup repository of Talos, which the next `helm upgrade` replaces",
     "host-ports": "the ports that the app opens on its node of K3s",
     "client-address": "the addresses of clients that still use an address of K3s",
     "cluster-ip": "a cluster IP that the app names",

@@ -19,6 +19,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
+from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
@@ -97,6 +98,7 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
 @check(
     real_case=f"{_CASES}::test_network_that_talos_would_not_get_is_refused",
     reads=("hosts", "source"),
+    losses=("tunnels",),
     sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers",
 )
 @_of_each_machine
@@ -106,14 +108,14 @@ def network_fits_talos(context: Context, node: Node, address: str, hardware: Har
     if node.config:
         yield skip(f"your own machine configuration has the network of {node.name}")
         return
-    yield from _links(context.plan, node, address, hardware)
+    yield from _lost_links(context, node, address, hardware)
+    yield from _cards(context.plan, node, address, hardware)
     for problem in address_problems(context.plan, node, network.with_prefix(hardware, address) or address):
         yield block(problem, "correct it in phases/migration.yaml")
     yield from _name_server(context, node, address)
 
 
-def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    card, is_patched = network.main_card(hardware, address), network.is_patched(node, plan)
+def _lost_links(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     patch = f"configure it in a patch of {node.name} in phases/migration.yaml, or remove its addresses from the machine"
     if hardware.link_with(address) is None:
         yield block(f"no link of {node.name} has its address {address}", Fix(to_copy="ip address show"))
@@ -121,14 +123,20 @@ def _links(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
         lost = f"Talos does not get the {link.kind} {link.name} of {node.name} ({', '.join(link.addresses)})"
         if link == hardware.link_with(address):
             yield block(lost, Fix(f"give {node.name} a machine configuration of your own in phases/migration.yaml", "config: FILE"))
-        elif is_patched:
+        elif network.is_patched(node, context.plan):
             yield warn(f"{lost}, unless your patches have it")
+        elif link.kind in TUNNELS:
+            yield known_loss(context, "tunnels", lost, patch, subject=f"node/{node.name}")
         else:
-            yield (warn if link.kind in TUNNELS else block)(lost, patch)
+            yield block(lost, patch)
+
+
+def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
+    card = network.main_card(hardware, address)
     if card is None:
         return
     cards = network.cards(hardware, address, plan)
-    if is_patched and len(cards) > 1:
+    if network.is_patched(node, plan) and len(cards) > 1:
         yield warn(f"your patches configure links, so the other cards of {node.name} get only what they say")
     if not node.vm and node.mac and node.mac != card.mac:
         fix = Fix("set in phases/migration.yaml", f"mac: {card.mac}")

@@ -37,6 +37,7 @@ from portkey_migrate.moves.recipes.stop_and_start import (
     try_dumps,
 )
 from portkey_migrate.traffic.addresses import steps as addresses
+from portkey_migrate.traffic.name_servers import ask_name_server
 from portkey_migrate.traffic.relays.policies import EXPORT_POLICY, admit_exports
 
 # ---- tasks ----
@@ -147,7 +148,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *scale("target", inventory, up=True, required_checks=volumes.has_disks(inventory), switchover=True),
             *([Check("database-is-complete")] if is_counted else []),
         ],
-        "routed": [Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
+        "routed": [*ask_name_server(inventory), Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
         "protected": [
             *arrival.give_to_helm(inventory),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
@@ -180,6 +181,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *arrival.use_local_images("source", inventory),
             *start_source(inventory),
             *([Check("source-answers")] if inventory.hosts else []),
+            *ask_name_server(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
             *undo(try_dumps(inventory)),

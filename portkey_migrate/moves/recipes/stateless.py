@@ -16,6 +16,7 @@ from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.moves.recipes.stop_and_start import pause_target_again, prepare, remove
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
+from portkey_migrate.traffic.name_servers import ask_name_server
 from portkey_migrate.traffic.recipe import traffic_of
 
 
@@ -30,6 +31,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *traffic.make_room("target"),
             *scale("target", serving, up=True),
             *traffic.beside_target(),
+            *ask_name_server(inventory, before_addresses_move=True),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
         "routed": [
@@ -44,6 +46,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             Check("no-data-ends-with-a-pod"),
             *traffic.hand_over(),
             *addresses.to_target(inventory),
+            *ask_name_server(inventory),
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
@@ -75,6 +78,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *([Check("source-answers")] if inventory.hosts else []),
             *traffic.hand_back(),
             *addresses.to_source(inventory),
+            *ask_name_server(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
             *undo(open_fence("target", always_fenced(inventory))),

@@ -25,6 +25,7 @@ from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
+from portkey_migrate.traffic.name_servers import ask_name_server
 from portkey_migrate.traffic.recipe import traffic_of
 
 #: If an old Pod of the source is still running when its workload is started again, two Pods write to the data.
@@ -143,11 +144,13 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *traffic.after_start("target"),
             *volumes.check_one_writer(inventory, "target"),
             *([Check("database-is-complete")] if is_counted else []),
+            *ask_name_server(inventory, before_addresses_move=True),
             *([Check("app-answers-on-target")] if inventory.hosts else []),
         ],
         "routed": [
             *traffic.switch_over(),
             *addresses.to_target(inventory),
+            *ask_name_server(inventory),
             Check("app-answers-publicly" if inventory.is_public else "app-runs-on-target"),
         ],
         "protected": [
@@ -199,6 +202,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *volumes.check_one_writer(inventory, "source"),
             *traffic.switch_back(),
             *addresses.to_source(inventory),
+            *ask_name_server(inventory),
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
             *_count_again(app, inventory),

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
@@ -15,6 +16,7 @@ from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
 from portkey_migrate.moves.engine.questions import about, rounded, waiting
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
+from portkey_migrate.traffic.own_connection import needs_of_the_move
 
 #: What the rollback does with them, by the guarantee of the method.
 _WRITES = {
@@ -65,6 +67,13 @@ def work_by_hand(context: Context) -> str:
     work = [f"carry {disk} back from {disk.target_node}" for disk in disks if disk.target_node != disk.node]
     work += ["do what `while-stopped` in the plan says"] if context.app and "k3s" in context.app.while_stopped else []
     return "".join(f"You have to {what} while the app is down. " for what in work)
+
+
+def losses_of_a_rollback(context: Context) -> str:
+    """A sentence for each known loss of the move that a rollback has too. None of them refuses it."""
+    recorded = [context.migration.passed_entry_check(context.subject, id_) for id_ in ("app-needs-no-udp-relay", "app-needs-no-host-port")]
+    results = [result for result in (*recorded, *needs_of_the_move(context)) if result is not None and LOSS in result.values]
+    return "".join(f"{result.values[FOR_THE_QUESTION]} " for result in results)
 
 
 def lost_writes_warning(subjects: Subjects) -> str:

@@ -25,7 +25,7 @@ from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.rollback.copies_back import exposures, has_attempt, keeping_in_volumes
 from portkey_migrate.moves.rollback.obstacles import obstacles
-from portkey_migrate.moves.rollback.question import data_lost_with_vm, lost_writes_warning, rollback_question, work_by_hand
+from portkey_migrate.moves.rollback.question import data_lost_with_vm, losses_of_a_rollback, lost_writes_warning, rollback_question, work_by_hand
 from portkey_migrate.moves.rollback.reopened_phases import reopen
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import RollbackNeeds, Waiver
@@ -229,8 +229,10 @@ class Rollback(_Back):
         amount, command = self._measure_written(), f"migrate rollback {arguments(self.subject.id)}"
         inventory = self._context.inventory
         wait = self.subjects.plan.connection_wait if inventory is not None and inventory.connections_can_wait else 0.0
-        question = work_by_hand(self._context) + rollback_question(
-            self.subject, amount, transitions, started_rows, self.method, self._source_is_ready, wait
+        question = (
+            work_by_hand(self._context)
+            + losses_of_a_rollback(self._context)
+            + rollback_question(self.subject, amount, transitions, started_rows, self.method, self._source_is_ready, wait)
         )
         self._exposures = exposures(self.rows()[0], self._context)
         question = " ".join([*self._exposures.values(), question])

@@ -10,9 +10,9 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.names import ARGOCD
-from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, OpenPort, value_at
+from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -37,21 +37,12 @@ def clients_know_the_address(context: Context) -> CheckResult:
             staying.append(f"{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else 'no address yet'} on Talos")
         elif numbers := [str(port.node_port) for port in ports if port.node_port]:
             staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, also on those of K3s")
-    sentences = [f"{'; '.join(staying)}. K3s leads TCP clients to Talos until it ends"] if staying else []
-    fixes = ["before K3s ends, give the clients and your port forwarding an address of Talos"] if staying else []
-    if on_nodes := list(_on_ports_of_nodes(context)):
-        sentences.append(f"{listed(on_nodes)} uses hostNetwork or a hostPort. After the switchover, only a node of Talos answers there")
-        fixes.append("in the downtime, give its clients the address of the Talos node that runs it")
-    values = {"value": len(staying) + len(on_nodes), "threshold": 0, "cluster": "both"}
-    return warn(". ".join(sentences), fixes, **values) if sentences else ok("no address of the app ends with K3s", **values)
-
-
-def _on_ports_of_nodes(context: Context) -> Iterator[str]:
-    for member in inventory_of(context).members:
-        workloads = (found for found in context.list("source", member.kind, member.namespace) if found["metadata"]["name"] == member.name)
-        spec = pod_spec(member.kind, next(workloads, None))
-        if spec.get("hostNetwork") or any(port.get("hostPort") for container in containers_of(spec) for port in container.get("ports") or []):
-            yield f"{member.kind} {member.name}"
+    values = {"value": len(staying), "threshold": 0, "cluster": "both"}
+    if not staying:
+        return ok("no address of the app ends with K3s", **values)
+    carried = sorted({port.protocol for port in inventory.open_ports if not port.moves and (port.protocol == TCP or port.is_forwarded)})
+    until = f". K3s leads {' and '.join(carried)} clients to Talos until it ends" if carried else ""
+    return warn("; ".join(staying) + until, "before K3s ends, give the clients and your port forwarding an address of Talos", **values)
 
 
 @check(real_case=_REAL_CASE, sources="facts/kubernetes#connections-between-clusters")

@@ -6,17 +6,20 @@ See facts/platform-components#one-address-on-two-clusters.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
+from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.model import App, Fields, OpenPort, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
-from portkey_migrate.core.model.inventory import TCP
+from portkey_migrate.core.model.inventory import TCP, UDP
+from portkey_migrate.core.model.tasks import ROLLING
 
 Manifest = Mapping[str, Any]
 Range = tuple[IPv4Address, IPv4Address]
@@ -106,11 +109,11 @@ def holders_of(context: Context, side: str, address: str) -> list[str]:
     return [name_of(service) for service in context.list(side, "Service") if address in published_addresses(service)]
 
 
-def node_ports_in_use(context: Context) -> dict[int, str]:
-    """The node ports of Talos, each with `namespace/name` of its Service."""
+def node_ports_in_use(context: Context, side: str = "target") -> dict[int, str]:
+    """The node ports of a cluster, each with `namespace/name` of its Service."""
     return {
         int(number): name_of(service)
-        for service in context.list("target", "Service")
+        for service in context.list(side, "Service")
         for number in (*(port.get("nodePort") for port in value_at(service, "spec.ports") or []), value_at(service, "spec.healthCheckNodePort"))
         if number
     }
@@ -160,7 +163,41 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
     moving = [key for key in own if can_move(key, own, assignment)]
     if moving and context.has_target and not pools_of(context, "target") and not unread_pool_kinds(context, "target"):
         moving = []
-    return tuple(port for key in keys for port in ports_of(assignment.objects[key], moves=key in moving))
+    ports: list[OpenPort] = []
+    for key in keys:
+        stays = key in own and key not in moving
+        sharing_key = _key_if_shared(key, assignment) if stays else ""
+        for port in ports_of(objects[key], moves=key in moving):
+            is_forwarded = stays and app.strategy == ROLLING and _can_be_forwarded(port, objects[key], assignment)
+            ports.append(replace(port, is_forwarded=is_forwarded, sharing_key=sharing_key))
+    return tuple(ports)
+
+
+def _can_be_forwarded(port: OpenPort, service: Manifest, assignment: Assignment) -> bool:
+    """A port without a node port must not get one. A pool can take a shared address from a Service whose policy changes."""
+    keeps_address = not port.is_local or not any(_is_of_a_pool(address, assignment) for address in port.addresses)
+    return port.protocol == UDP and bool(port.node_port and value_at(service, "spec.selector")) and keeps_address
+
+
+def _key_if_shared(key: ObjectKey, assignment: Assignment) -> str:
+    sharing_key = _sharing_key(assignment.objects[key])
+    others = (other for other in assignment.index.of_kind("Service") if other != key and assignment.places[other].assignment == "app")
+    return sharing_key if sharing_key and any(_sharing_key(assignment.objects[other]) == sharing_key for other in others) else ""
+
+
+def _sharing_key(service: Manifest) -> str:
+    """With the policy Local, both products let only Services of the same Pods share an address."""
+    address = next(iter(published_addresses(service)), "")
+    if address and value_at(service, "spec.externalTrafficPolicy") == "Local":
+        return f"{address}-{digest_of([service['metadata']['namespace'], value_at(service, 'spec.selector')])}"
+    return address
+
+
+def _is_of_a_pool(address: str, assignment: Assignment) -> bool:
+    for product in LOAD_BALANCERS:
+        if any(Pool(product, assignment.objects[key]).contains(address) for key in assignment.index.of_kind(product.pool_kind)):
+            return True
+    return False
 
 
 def ports_of(service: Manifest, *, moves: bool) -> Iterator[OpenPort]:
@@ -176,9 +213,8 @@ def can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment) -
     index, addresses = assignment.index, published_addresses(assignment.objects[key])
     if len(addresses) != 1:
         return False
-    pools = (Pool(product, assignment.objects[pool]) for product in LOAD_BALANCERS for pool in index.of_kind(product.pool_kind))
     of_nodes = {entry.get("address") for node in index.of_kind("Node") for entry in value_at(assignment.objects[node], "status.addresses") or []}
-    if addresses[0] in of_nodes or not any(pool.contains(addresses[0]) for pool in pools):
+    if addresses[0] in of_nodes or not _is_of_a_pool(addresses[0], assignment):
         return False
     holders = {other: held for other in index.of_kind("Service") if addresses[0] in (held := published_addresses(assignment.objects[other]))}
     return all(other in own and held == addresses for other, held in holders.items())

@@ -23,6 +23,7 @@ from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.pools import Manifest
+from portkey_migrate.traffic.addresses.sharing import share_addresses
 from portkey_migrate.traffic.external_dns import DNS_TARGETS, fixed_target
 
 _TYPE, _CLASS, _POLICY, _LOAD_BALANCER = "spec.type", "spec.loadBalancerClass", "spec.externalTrafficPolicy", "LoadBalancer"
@@ -264,7 +265,7 @@ class AdvertiseAddress(ForAddress):
 
 def prepare(inventory: AppInventory) -> list[Item]:
     """After the Services exist on Talos. The pools come last: Argo CD creates a Service that asks for its address already."""
-    return [*_keep_node_ports(inventory, parks=True), *_allow(inventory)]
+    return [*_keep_node_ports(inventory, parks=True), *_allow(inventory), *share_addresses(inventory)]
 
 
 def to_target(inventory: AppInventory) -> list[Item]:
@@ -281,7 +282,7 @@ def to_source(inventory: AppInventory) -> list[Item]:
 def without_source(inventory: AppInventory) -> list[Item]:
     """If everything moves at once, K3s has ended before the Services exist on Talos."""
     takes = (TakeServiceAddress(*service, k3s_has_ended=True) for service in _moving(inventory))
-    return [*_keep_node_ports(inventory, parks=False), *_allow(inventory), *takes]
+    return [*_keep_node_ports(inventory, parks=False), *_allow(inventory), *takes, *share_addresses(inventory)]
 
 
 def _keep_node_ports(inventory: AppInventory, *, parks: bool) -> list[Item]:

@@ -27,6 +27,7 @@ from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandby
 from portkey_migrate.traffic.relays.steps import MakeRelay, MakeRelaySecret, MakeToService, Settle
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins, steps_of
 from portkey_migrate.traffic.stand_ins.steps import StandIn, StandInCopy, caller_ports
+from portkey_migrate.traffic.udp import steps as udp
 
 #: Of a workload whose Pods are being replaced: its usual number of them. So the next command completes an interrupted replacement.
 _USUAL_REPLICAS = r"metadata.annotations.portkey-migrate\.io/usual-replicas"
@@ -66,7 +67,23 @@ def of_begun_app(inventory: AppInventory, serves: Side, states: States, context:
         for service in (MakeToService(OTHER_SIDE[side], far), *keep_connections(side, near)):
             yield from _of_service(service, ("spec.ports",), context)
         yield from of_pods(MakeRelaySecret(side, near), MakeRelay(side, near), context)
+    yield from _of_udp(inventory, serves, context) if inventory.adoption is None else ()
     yield from dict.fromkeys(found for relay in inventory.relays for found in _left_to_the_owner(relay, serves, inventory, context))
+
+
+def _of_udp(inventory: AppInventory, serves: Side, context: Context) -> Iterator[Outdated]:
+    """The node to which a Service forwards can be off or gone, and an apply of the app's manifest ends the forwarding."""
+    near = OTHER_SIDE[serves]
+    for service in udp.forwarded_services(inventory):
+        step = udp.MakeUdpSlice(near, *service)
+        fields = {"endpoints": udp.endpoints_on(context, serves)}
+        if not matches(context.get(ref := step.ref(context)).object, fields):
+            yield Outdated(f"{ref} does not lead UDP to the right node of {CLUSTERS[serves]}", [step, Update(ref, fields)])
+    for diversion in udp.diversions(udp.DivertUdp, near, inventory):
+        found = find(ref := diversion.ref(context), context)
+        if found is not None and not matches(found, udp.diverted(found)):
+            own = diversion.desired(Observation(found), context) or {}
+            yield Outdated(f"{ref} no longer forwards UDP", [Update(ref, {**own, **udp.diverted(found)})])
 
 
 def _left_to_the_owner(relay: Relay, serves: Side, inventory: AppInventory, context: Context) -> Iterator[Outdated]:

@@ -18,7 +18,7 @@ def image(name):
 
 
 class Users(Client):
-    """They ask over TCP, because no relay carries UDP. A query stores nothing."""
+    """They ask over TCP, which waits in a downtime. `test_home_dns.py` asks over UDP. A query stores nothing."""
 
     host = "dns.home.arpa"
 

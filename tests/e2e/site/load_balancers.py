@@ -71,8 +71,9 @@ def _wait_for_traefik(cluster, address):
 
 @contextmanager
 def running(pools):
-    """`pools`: for each cluster, the network of its pool `lan`, and the address from it that its Traefik gets."""
-    with patch.object(platforms, "assign_load_balancers", lambda _: None), ExitStack() as stack:
+    """`pools`: for each cluster, the network of its pool `lan`, and the address from it that its Traefik gets. Another one keeps ServiceLB."""
+    service_lb = platforms.assign_load_balancers
+    with patch.object(platforms, "assign_load_balancers", lambda cluster: cluster in pools or service_lb(cluster)), ExitStack() as stack:
         for cluster, (network, address) in pools.items():
             cluster.patch(traefik.SERVICE, {"spec": {"loadBalancerIP": address}})
             as_before = {"type": "LoadBalancer", "loadBalancerIP": None, "loadBalancerSourceRanges": None}

@@ -170,7 +170,7 @@ class ShortProgress:
     def _warning(self, subject: _Subject, event: events.Result) -> list[str]:
         message = event["why"] if event["event"] == "check" else f"{subject.row.title or event['name']}: {event['why']}"
         warned = self._warned.setdefault(message, [])
-        if subject.name in warned:
+        if subject.name in warned or event.get("repeated"):
             return []
         warned.append(subject.name)
         if len(warned) > 1:

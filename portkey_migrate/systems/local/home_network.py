@@ -1,0 +1,44 @@
+"""Asks DNS servers, and reads how this computer reaches the network. The libraries are loaded late, because few commands need them."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+
+from portkey_migrate.core.ports import DnsReply
+
+#: With systemd-resolved, the first file names only its local stub.
+_RESOLVER_FILES = ("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
+
+
+class RealHomeNetwork:
+    def query(self, address: str, port: int, name: str, timeout: float) -> DnsReply:
+        from dns import exception, message, query, rcode, rdatatype
+
+        try:
+            reply = query.udp(message.make_query(name, rdatatype.A), address, timeout, port)
+        except (exception.DNSException, OSError, ValueError) as error:
+            return DnsReply("", error=str(error).removesuffix(".") or type(error).__name__)
+        return DnsReply(rcode.to_text(reply.rcode()), any(records.rdtype == rdatatype.A for records in reply.answer))
+
+    def name_servers(self) -> list[str]:
+        from dns import exception, resolver
+
+        servers: list[str] = []
+        for file in _RESOLVER_FILES:
+            with suppress(exception.DNSException, ValueError):
+                servers += map(str, resolver.Resolver(file).nameservers)
+        return [server for server in servers if not server.startswith("127.")]
+
+    def tunnel_to(self, address: str) -> str:
+        import psutil
+
+        try:
+            with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+                probe.connect((address, 9))  # this only chooses a route, and sends nothing
+                own = probe.getsockname()[0]
+        except OSError:
+            return ""
+        tunnels = [name for name, state in psutil.net_if_stats().items() if "pointopoint" in state.flags]
+        addresses = psutil.net_if_addrs()
+        return next((name for name in tunnels if any(entry.address == own for entry in addresses.get(name, ()))), "")

@@ -1,0 +1,69 @@
+"""Finds what a move needs of the app that it stops. Without its DNS server or its VPN, `migrate` could neither go on nor roll back."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from portkey_migrate.apps.workloads.essential_programs import VPN
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.programs import programs_of
+from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.model.results import CheckResult
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.traffic.name_servers import dns_ports, network_of
+from portkey_migrate.traffic.network_needs import counted
+
+_LOSS = "own-connection"
+
+
+@check(
+    blocks=False,
+    losses=(_LOSS,),
+    real_case="test_home_dns.py::test_dns_of_the_home_fails_only_within_its_downtimes",
+    reads=("source",),
+    sources="facts/kubernetes#udp-to-another-cluster",
+)
+def move_works_without_the_app(context: Context) -> CheckResult:
+    """If the app is a DNS server, the API servers and its shares have addresses and not names. If it is a VPN, this computer uses no tunnel."""
+    return counted(list(needs_of_the_move(context)), "the move needs nothing of the app", "source")
+
+
+def needs_of_the_move(context: Context) -> Iterator[CheckResult]:
+    network = network_of(context)
+    if network is None or context.inventory is None or not context.rollback_seconds:  # the last: its method has no downtime
+        return
+    if dns_ports(context.inventory):
+        yield from _names(context)
+    if _is_vpn(context) and (tunnel := next(filter(None, map(network.tunnel_to, kube_of(context, "source").addresses()["addresses"])), "")):
+        what = f"this computer reaches K3s through the tunnel {tunnel}. If that is this app, it stays down until somebody runs `migrate` at home"
+        yield known_loss(context, _LOSS, what, "run the move on a computer in the home network, inside tmux or screen")
+
+
+def _names(context: Context) -> Iterator[CheckResult]:
+    for side in context.sides:
+        api = kube_of(context, side).addresses()
+        host = api["host"]
+        if api["addresses"] and host not in ("localhost", *api["addresses"]):
+            address = min(api["addresses"], key=lambda address: ":" in address)
+            lines = [f"server: {api['server'].replace(host, address)}", f"tls-server-name: {host}"]
+            fix = [Fix(f"in your kubeconfig, give the cluster of the context {api['context']} these lines:"), *(Fix(to_copy=line) for line in lines)]
+            yield known_loss(context, _LOSS, f"`migrate` reaches {CLUSTERS[side]} as {host}, which may have no address while this app is down", fix)
+    inventory = inventory_of(context)
+    shares = (*inventory.shares, *(volume.share for volume in inventory.volumes if volume.share))
+    for server in dict.fromkeys(share.partition(":")[0] for share in shares):
+        if (addresses := context.resolve(server)) and server not in addresses:
+            what = f"the app mounts a share of {server}, which may have no address while this app is down"
+            yield known_loss(context, _LOSS, what, f"name that server as {addresses[0]} in the volume")
+
+
+def _is_vpn(context: Context) -> bool:
+    names = [context.subject]
+    for member in inventory_of(context).members:
+        names += [program.image for program in programs_of(pod_spec(member.kind, context.get(member.ref("source")).object))]
+    return any(re.search(VPN, name) for name in names)

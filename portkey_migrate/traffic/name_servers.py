@@ -16,6 +16,7 @@ from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import AppInventory, OpenPort
 from portkey_migrate.core.model.inventory import UDP
+from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
 from portkey_migrate.core.steps import inventory_of
@@ -30,7 +31,7 @@ _MOST_NAMES = 8
 _SHORTEST_TIMEOUT = 0.3
 _TIMEOUT = 2.0
 _PATIENCE = 20.0  # seconds after which a rollback ends without an answer, and an address of Talos counts as silent
-_CASE = "test_home_dns.py::test_dns_of_the_home_fails_only_within_its_downtimes"
+_CASE = "test_home_dns.py::test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_lost_name"
 _SOURCES = "facts/kubernetes#udp-to-another-cluster"
 
 
@@ -154,7 +155,8 @@ def _places(context: Context) -> dict[str, list[str]]:
 
 def _is_forwarded_by_k3s(context: Context, port: OpenPort) -> bool:
     has_ended = "source" not in context.sides or context.migration.reached(context.subject, "reclaimed")
-    return port.is_forwarded and not has_ended and LOSS not in _record(context)
+    is_given_up = LOSS in _record(context) or Loss(context.subject, "udp-clients") in (context.plan.accepted_losses or ())
+    return port.is_forwarded and not has_ended and not is_given_up
 
 
 def _problems(context: Context, places: Mapping[str, Sequence[str]], timeout: float) -> list[str]:

@@ -3,7 +3,7 @@
 import re
 import socket
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 import dns.message
 import pytest
@@ -13,6 +13,7 @@ from tests.e2e.case import CASES
 from tests.e2e.judge import announced_downtimes
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site import load_balancers, platforms
+from tests.e2e.site.network import run
 from tests.e2e.site.waiting import Repeated, wait_for
 
 K3S = "192.168.1.10"
@@ -89,6 +90,19 @@ def use_name_server(case, stack, address):
     wait_for("the DNS server", lambda: socket.gethostbyname("registry.home.arpa"))
 
 
+@contextmanager
+def firewall(case, chain):
+    """The machine of K3s drops UDP for node ports: with PREROUTING for its own, and with POSTROUTING for those of Talos."""
+    iptables = (*case.source.machine.enter, "iptables", "--wait", "--table=mangle")
+    address = K3S if chain == "PREROUTING" else case.target.machine.address
+    rule = (chain, f"--destination={address}", "--protocol=udp", "--dport=30000:32767", "--jump=DROP")
+    run(*iptables, "--insert", *rule)
+    try:
+        yield
+    finally:
+        run(*iptables, "--delete", *rule)
+
+
 def service(cluster, name):
     return cluster.get("/api/v1/namespaces/{}/services/{}".format(*name.split("/")))
 
@@ -112,7 +126,7 @@ def refuse_a_name_for_the_api_server(case):
     case.environment["KUBECONFIG"] = f"{file}:{case.target.kubeconfig}"
     case.settings.write_text(case.settings.read_text().replace(str(case.source.kubeconfig), str(file)))
     refusal = case.migrate("advance app dnsmasq -y", status=3)
-    assert "app/dnsmasq:own-connection" in refusal
+    assert "move-works-without-the-app" in refusal
     configuration["clusters"][0]["cluster"] |= dict(re.findall(r" (server|tls-server-name): (\S+)", refusal))
     file.write_text(yaml.safe_dump(configuration))
 
@@ -166,6 +180,11 @@ def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_los
     case.init()
     phases = "".join(file.read_text() for file in sorted((case.folder / "phases").glob("[0-9]*")))
     assert re.search(r"app: (\w+)", phases)[1] == "notes"
+    with firewall(case, "PREROUTING"):
+        assert "dns-is-recorded" in case.migrate("advance app adfree --to committed -y", status=3)
+    with firewall(case, "POSTROUTING"):
+        assert "dns-server-answers" in case.migrate("advance app adfree --to committed -y", status=6)
+    assert case.served_by("http://adfree.home.arpa/") == "attic"
     case.migrate("advance app adfree --to committed -y")
     assert case.served_by("http://adfree.home.arpa/") == "cellar"
 
@@ -216,6 +235,7 @@ def test_what_cannot_be_forwarded_blocks_until_the_plan_accepts_it(case):
     case.source.wait_for_workloads("lobby")
     case.init(lobby={"method": "singleton"})
     refusal = case.migrate("advance app lobby --to protected -y", status=3)
+    assert set(case.blocking_checks("app lobby")) == {"app-needs-no-host-port", "app-needs-no-udp-relay"}
     assert sorted(case.accept_losses(refusal)) == ["app/lobby:host-ports", "app/lobby:udp-clients"]
     for command in ("advance app lobby --to protected", "rollback app lobby"):
         assert f"K3s no longer answers UDP at {K3S}:7777" in case.migrate(command, answer=agree)

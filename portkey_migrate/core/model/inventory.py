@@ -61,6 +61,7 @@ class Host:
     source_address: str = ""  # at which that controller serves on the source; "": unknown, or an earlier release began the move
     target_address: str = ""  # the same on the target, when the move began
     listener_port: int = 0  # on which that controller serves it; 0: the usual one of HTTP or HTTPS
+    is_external: bool = False  # its Service leads to another computer, which no move stops or starts
 
     @property
     def uses_tls(self) -> bool:

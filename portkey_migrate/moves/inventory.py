@@ -92,8 +92,9 @@ def _applications(app: App, assignment: Assignment) -> tuple[str, ...]:
 
 
 def _other_namespaces(assigned: AssignedApp, assignment: Assignment) -> tuple[str, ...]:
-    """Those in which its routes are, and what they name, such as a Middleware that many apps use."""
-    found, waiting = set(assigned.routes), list(assigned.routes)
+    """Those in which its routes and external Services are, and what they name, such as a Middleware that many apps use."""
+    found = {*assigned.routes, *assignment.external.keys.intersection(assigned.of_kind("Service"))}
+    waiting = list(found)
     while waiting:
         needed = {key for key in assignment.companions_of(waiting.pop()) if assigned.name in assignment.places[key].apps} - found
         found |= needed

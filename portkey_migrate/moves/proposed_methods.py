@@ -18,6 +18,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, REBIND
+from portkey_migrate.core.text import listed
 from portkey_migrate.data.databases.servers import engine_of
 from portkey_migrate.data.discovery import volume_of
 
@@ -28,7 +29,7 @@ class Proposal(NamedTuple):
     method: str
     reason: str  # a comment in the plan; "": the method explains itself
     tell: str
-    settings: Mapping[str, Any]  # further keys of the app's entry: `volumes`, `databases` and `concurrent-shares`
+    settings: Mapping[str, Any]  # further keys of the app's entry: `soak`, `volumes`, `databases` and `concurrent-shares`
     uncopied_folders: tuple[str, ...]  # of its nodes, which cannot be copied: those of a DaemonSet, and single files
     databases: tuple[str, ...]  # their engines
 
@@ -36,7 +37,16 @@ class Proposal(NamedTuple):
 def propose_methods(assignment: Assignment, target_drivers: Collection[str] | None = None) -> dict[str, Proposal]:
     """A proposal for each app. `target_drivers`: the provisioners of the StorageClasses on Talos; None if Talos does not exist yet."""
     proposer = _Proposer(assignment, target_drivers)
-    return {name: proposer.propose(app) for name, app in assignment.apps.items()}
+    return {name: proposer.propose(app) if app.workloads else _without_workloads(app, assignment) for name, app in assignment.apps.items()}
+
+
+def _without_workloads(app: AssignedApp, assignment: Assignment) -> Proposal:
+    """Nothing of such an app stops on K3s, so a soak would show nothing."""
+    destinations: set[str] = set()
+    for service in app.of_kind("Service"):
+        destinations.update(assignment.external.destinations(service))
+    reason = f"no workload; both clusters lead to {listed(sorted(destinations))}" if destinations else "no workload; both clusters serve it"
+    return Proposal("stateless", reason, "No downtime.", {"soak": "0s"}, (), ())
 
 
 class _Proposer:

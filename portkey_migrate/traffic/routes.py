@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -9,6 +10,7 @@ from functools import partial
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.deployers import INSTANCE
 from portkey_migrate.apps.assignment.objects import annotations_of, labels_of
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import GATEWAY, TRAEFIK, readable, route_servers
 from portkey_migrate.apps.network.routes import (
     ANY_HOST,
@@ -28,6 +30,7 @@ from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
+from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import App, Host, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP
@@ -52,13 +55,15 @@ def read_hosts(app: App, assignment: Assignment, workloads: Sequence[Workload], 
     for key in sorted([*assigned.routes, *created], key=lambda key: (order.get(key.namespace, len(order)), key)):
         for rule in sorted(rules_of(key, assignment.objects), key=lambda rule: rule.is_conditional):
             served = [(backend, selected) for backend in rule.backends if (selected := _behind(backend, workloads, assignment))]
-            if not served and key not in assigned.owned:
+            is_external = not served and any(backend.service in assignment.external.keys for backend in rule.backends)
+            if not served and not is_external and key not in assigned.owned:
                 continue
             backend, selected = served[0] if served else (None, [])
-            is_asked = any(not is_off(workload.member) for workload in selected) or not rule.backends
+            is_asked = any(not is_off(workload.member) for workload in selected) or not rule.backends or is_external
             for host in _at_listeners(key, rule, assignment, context):
                 place = (key, host.name, host.route_path, host.served_by, host.public_port, backend and backend.service)
-                hosts.setdefault(place, (_with_service(host if is_asked else replace(host, path=""), backend, assignment), rule))
+                asked = replace(host, path=host.path if is_asked else "", is_external=is_external)
+                hosts.setdefault(place, (_with_service(asked, backend, assignment), rule))
     return tuple(replace(host, path=_path_to_ask(app, host, rule, list(hosts.values()))) for host, rule in hosts.values())
 
 
@@ -126,6 +131,7 @@ _LEAVE = "or add the route to the app's `leave-behind` in phases/apps.yaml"
 @check(
     real_case="test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users",
     needs_target=False,
+    losses=("routes",),
     sources="facts/traefik#the-default-certificate",
 )
 def routes_are_served(context: Context) -> CheckResult:
@@ -150,10 +156,33 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
     """Counts on the usual class of the planned controller, and on the classes and Gateways that tasks bring."""
     usual = () if planned == "none" else ("", planned, f"IngressClass//{planned.removeprefix('ingress-')}")
     brought = {*usual, *_brought_by_tasks(context)}
-    if others := list(dict.fromkeys(_named(host.served_by) for host in hosts if host.served_by not in brought)):
+    needed = dict.fromkeys(host.served_by for host in hosts if host.served_by not in brought)
+    # With both clusters running, this check sees Talos itself before the app moves.
+    if context.plan.all_at_once is not None and (lost := [server for server in needed if _cannot_arrive(context, server)]):
+        what = f"the routes of the app need {listed([*map(_named, lost)])}, which the plan does not give to Talos"
+        tasks = listed([f"install-{ObjectKey.parse(server).name}" for server in lost])
+        fix = f"install that with a task of the plan, named {tasks}, before the apps start on Talos"
+        return known_loss(context, "routes", what, fix, value=len(lost), threshold=0, cluster="target")
+    if others := [*map(_named, needed)]:
         fix = "install them on Talos before the app moves, for example with a task of the plan"
         return warn(f"the routes of the app need {listed(others)} on Talos", fix, value=len(others), threshold=0, cluster="target")
     return ok("the plan gives Talos what the routes of the app need", value=0, threshold=0, cluster="target")
+
+
+def _cannot_arrive(context: Context, served_by: str) -> bool:
+    """Whether K3s has an IngressClass or a Gateway that no app has, and no task mentions it or what deploys it.
+
+    What a task installs is not known before it has run, so one that mentions the name may bring it.
+    """
+    if "/" not in served_by:
+        return False
+    server = ObjectKey.parse(served_by)
+    assignment = read_assignment(context, context.app)
+    if server not in assignment.objects or assignment.places[server].apps:
+        return False
+    origins = (server, assignment.index.top(server), assignment.deployers.release_of(server), assignment.deployers.source_of(server))
+    mentioned = " ".join(f"{task.name} {task.commands.run}" for task in context.plan.tasks.values())
+    return not any(re.search(rf"\b{re.escape(origin.name)}\b", mentioned) for origin in origins if origin is not None)
 
 
 def _brought_by_tasks(context: Context) -> Iterator[str]:

@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
 from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS, Deployers
-from portkey_migrate.apps.assignment.grouping import Grouping
+from portkey_migrate.apps.assignment.external import ExternalServices, is_mirrored
+from portkey_migrate.apps.assignment.grouping import Grouping, without_workloads
 from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, ObjectIndex, Pods
 from portkey_migrate.apps.assignment.ownership import LEFT_BEHIND, NOBODY, PLATFORM, Ownership
-from portkey_migrate.apps.assignment.platform_parts import platform_workloads
+from portkey_migrate.apps.assignment.platform_parts import is_platform_object, platform_workloads
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.assignment.selection import Problem, Selecting, Selection
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
@@ -49,6 +50,7 @@ class AssignedApp:
     created: tuple[ObjectKey, ...]  # controllers have made them from its other objects, and make them again on Talos
     deployed_by: tuple[ObjectKey, ...]  # Kustomizations and Applications, then HelmReleases and HelmCharts
     problems: tuple[Problem, ...] = ()
+    named: tuple[ObjectKey, ...] = ()  # what `select` names, which is all that defines an app without workloads
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -80,6 +82,7 @@ class _Cluster:
         self.index = ObjectIndex(objects)
         self.references = References(self.index)
         self.deployers = Deployers(self.index)
+        self.external = ExternalServices(self.index)
         self.platform = platform_workloads(self.index, self.references, self.deployers)
 
 
@@ -91,6 +94,7 @@ class Assignment:
     ) -> None:
         self._cluster, index = cluster, cluster.index
         self.index, self.deployers = index, cluster.deployers
+        self.external = cluster.external
         self.unread: Mapping[str, str] = cluster.unread  # a kind → why its objects are unknown
         self.objects: Mapping[ObjectKey, Object] = index.objects
         self.platform: Mapping[ObjectKey, str] = cluster.platform  # the workloads that look like platform, with their products
@@ -99,7 +103,9 @@ class Assignment:
             workloads.setdefault(key, [LEFT_BEHIND if key in left_behind else PLATFORM if key in cluster.platform else NOBODY])
         fixed = {key: name for name, selection in selections.items() for key in sorted(selection.named)} | dict.fromkeys(left_behind, LEFT_BEHIND)
         fixed = {key: user for key, user in fixed.items() if key not in workloads}
-        users = Ownership(index, cluster.references, cluster.deployers, workloads, fixed=fixed, recorded=recorded).users
+        ownership = Ownership(index, cluster.references, cluster.deployers, workloads, fixed=fixed, recorded=recorded)
+        ownership.share_external_services(cluster.external)
+        users = ownership.users
         self.places: Mapping[ObjectKey, Place] = {key: self._place(key, users.get(key, ()), is_named=key in left_behind) for key in index.objects}
         by_app = grouped((name, key) for key, place in self.places.items() for name in place.apps)
         self.apps: Mapping[str, AssignedApp] = {name: self._app(name, selection, by_app.get(name, ())) for name, selection in selections.items()}
@@ -115,6 +121,23 @@ class Assignment:
     def unaccounted(self) -> list[ObjectKey]:
         """The workloads, claims and routes that would end with K3s although the plan does not say so."""
         return [key for key in self.keys("unassigned") if self.is_essential(key)]
+
+    def missing_apps(self) -> dict[str, list[ObjectKey]]:
+        """The apps without workloads that would carry the routes and external Services of no app, each with what its `select` has to name."""
+        routes = [key for key in self.unaccounted() if self.external.needs_no_workload(key)]
+        services = {key for key in self.external.keys if self.places[key].assignment == "unassigned"} | self._called_beside_platform()
+        for route in routes:
+            services -= self.external.behind(route)
+        return without_workloads([*routes, *services], self.index, self.deployers, self.apps)
+
+    def _called_beside_platform(self) -> set[ObjectKey]:
+        """The external Services in namespaces of the platform that apps call, and that no chart brings."""
+        beside = (key for key in self.external.keys if self.places[key].assignment == "platform")
+        by_hand = {key for key in beside if not is_platform_object(key, self.index) and not self.deployers.release_of(key)}
+        called: set[ObjectKey] = set()
+        for app in self.apps.values() if by_hand else ():
+            called.update(*map(self.calls_of, app.workloads))
+        return by_hand & called
 
     def pods_of(self, workload: ObjectKey) -> Sequence[Pods]:
         """The Pods of a workload: its template, or those of what its operator has created."""
@@ -146,6 +169,8 @@ class Assignment:
 
     def _app(self, name: str, selection: Selection, keys: Sequence[ObjectKey]) -> AssignedApp:
         deployers = dict.fromkeys(deployer for key in selection.workloads for deployer in self.deployers.of(key))
+        if not selection.workloads:
+            deployers = dict.fromkeys(self._own_applications(name, selection.named))
         listed = [key for key in keys if key.kind not in ("Namespace", "PersistentVolume", *DEPLOYER_KINDS)]
         needed = {companion for key in selection.workloads for companion in self.companions_of(key) if companion.kind == CLAIM}
         created = {key for key in listed if key not in needed and key not in selection.workloads and self._is_created(key)}
@@ -162,7 +187,20 @@ class Assignment:
             created=tuple(sorted(created)),
             deployed_by=tuple(sorted(deployers, key=lambda key: DEPLOYER_KINDS.index(key.kind))),
             problems=tuple(problems),
+            named=tuple(sorted(selection.named)),
         )
+
+    def _own_applications(self, name: str, named: Iterable[ObjectKey]) -> list[ObjectKey]:
+        """The Applications that deploy an app without workloads and nothing else, so that Argo CD on Talos gets them with it.
+
+        Such a move changes nothing on K3s, so no other deployer has to pause. Flux takes over a Kustomization without workloads at the end.
+        """
+        applications = {source for source in map(self.deployers.source_of, named) if source is not None and source.kind == "Application"}
+        for key, place in self.places.items() if applications else ():
+            is_unused = place.assignment == "unassigned" and not self.is_essential(key) and "." not in key.kind
+            if name not in place.apps and key.kind != "Namespace" and not is_unused and (source := self.deployers.source_of(key)):
+                applications.discard(source)
+        return sorted(applications)
 
     def _is_created(self, key: ObjectKey) -> bool:
         """Whether Talos makes an object again, or must not get it because it has run already."""
@@ -170,6 +208,8 @@ class Assignment:
             return True
         if key.kind in ("Job", "Pod"):
             return self.deployers.source_of(key) is None
+        if key.kind == "EndpointSlice":
+            return is_mirrored(self.objects[key])
         if key.kind == "Endpoints":
             return bool(value_at(self.objects.get(ObjectKey("Service", key.namespace, key.name)), "spec.selector"))
         return key.kind == "ServiceAccount" and is_untouched_account(self.objects[key])
@@ -185,7 +225,10 @@ def propose(objects: ClusterObjects) -> Assignment:
         if cluster.references.of_kind(prometheus, CLAIM) and (group := next(beside, None)) is not None:
             group.append(prometheus)
     order = {name: sorted(group, key=lambda key: (key.kind == "CronJob", key.name != name, key.name)) for name, group in groups.items()}
-    return Assignment(cluster, {name: Selection(workloads) for name, workloads in order.items()}, (), {})
+    selections = {name: Selection(workloads) for name, workloads in order.items()}
+    assignment = Assignment(cluster, selections, (), {})
+    missing = {name: Selection(named=set(keys)) for name, keys in assignment.missing_apps().items()}
+    return Assignment(cluster, selections | missing, (), {}) if missing else assignment
 
 
 def assign(objects: ClusterObjects, plan: Plan, recorded: Mapping[str, Iterable[ObjectKey]] | None = None) -> Assignment:

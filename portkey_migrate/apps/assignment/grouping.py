@@ -221,6 +221,25 @@ class Grouping:
         return _valid(self._names.get(first) or namespace or (release.name if release else first.name))
 
 
+def without_workloads(keys: Iterable[ObjectKey], index: ObjectIndex, deployers: Deployers, taken: Iterable[str]) -> dict[str, list[ObjectKey]]:
+    """Apps for routes and Services: one for each Kustomization or Application, or else for each namespace. `taken`: the names of other apps."""
+    apps: dict[str, list[ObjectKey]] = {}
+    # An app gets the Application that has its name, whatever that deploys.
+    names = {*taken, *(key.name for key in index.of_kind("Application"))}
+    namesakes_first = sorted(keys, key=lambda key: (key.name != key.namespace, key))
+    for group in grouped((deployers.source_of(key) or key.namespace, key) for key in namesakes_first).values():
+        first = group[0]
+        stem = first.name if all(key.name == first.name for key in group) else first.namespace
+        name = _valid(stem)
+        number = 0
+        while name in names or is_common_namespace(name):
+            number += 1
+            name = _valid(f"external-{stem}" if number == 1 else f"external-{number}-{stem}")
+        names.add(name)
+        apps[name] = group
+    return apps
+
+
 def _valid(name: str) -> str:
     """A name that can be a key in a plan. `migrate lint` takes the value of a key such as `one-time-secret` for a secret."""
     valid = re.sub(r"[^a-z0-9]+", "-", name.lower())[:_NAME_LENGTH].strip("-")

@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 
 from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS, INSTANCE, Deployers
+from portkey_migrate.apps.assignment.external import ExternalServices
 from portkey_migrate.apps.assignment.objects import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.platform_parts import is_platform_object
 from portkey_migrate.apps.assignment.references import POD_SELECTORS, References
@@ -58,6 +59,13 @@ class Ownership:
                 self._spread(user, [key])
         self._assign_deployers()
         self._assign_the_rest()
+
+    def share_external_services(self, external: ExternalServices) -> None:
+        """Gives an app the external Services of its routes. This comes last, so that the apps beside such a Service keep it."""
+        for route in self._index.of_kind(*ROUTE_KINDS):
+            for user in self.users.get(route, set()) - {PLATFORM, NOBODY}:
+                services = external.behind(route)
+                self._spread(user, services.difference(self.users) if user == LEFT_BEHIND else services)
 
     def _note_workload(self, key: ObjectKey, users: Collection[str]) -> None:
         labels = [labels_of(self._index.objects[key]), *(pods.labels for pods in self._index.workloads.get(key, ()))]

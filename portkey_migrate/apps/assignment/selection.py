@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.deployers import kustomization_contents
+from portkey_migrate.apps.assignment.external import ExternalServices
 from portkey_migrate.apps.assignment.objects import CONTROLLERS, LabelIndex, ObjectIndex, is_common_namespace, labels_of, short_kind
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.groups import grouped
@@ -36,6 +38,12 @@ class Selection:
     workloads: list[ObjectKey] = field(default_factory=list)  # in start order
     named: set[ObjectKey] = field(default_factory=set)  # objects of any kind that it selects by name or label, and not with their namespace
     problems: list[Problem] = field(default_factory=list)
+
+
+def selectors_by_name(keys: Collection[ObjectKey]) -> tuple[Selector, ...]:
+    """The `select` that names these objects, each with its kind."""
+    names = grouped((key.namespace, f"{key.kind}/{key.name}") for key in sorted(keys))
+    return tuple(Selector(namespace, names=tuple(found)) for namespace, found in names.items())
 
 
 class Selecting:
@@ -104,8 +112,15 @@ class Selecting:
                 what = f"namespace {selector.namespace} has no workload{f' with the labels {labels}' if labels else ''}"
                 selection.problems.append(Problem(what, _SEE_INVENTORY, is_not_found=True))
             selection.workloads += [key for key in found if key in self._index.workloads]
-        if not selection.workloads and not selection.problems and not app.members:
+        if not selection.workloads and not selection.problems and not app.members and not self._needs_no_workload(selection.named):
             selection.problems.append(Problem("`select` names no workload", _SEE_INVENTORY, is_not_found=True))
+
+    def _needs_no_workload(self, keys: Collection[ObjectKey]) -> bool:
+        return any(map(self._external.needs_no_workload, keys))
+
+    @cached_property
+    def _external(self) -> ExternalServices:
+        return ExternalServices(self._index)
 
     def _named(self, selector: Selector, text: str, problems: list[Problem]) -> list[ObjectKey]:
         kind, _, name = text.rpartition("/")

@@ -211,7 +211,7 @@ def app_is_not_on_the_target(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     if inventory.installed:
         return skip("the app is installed on the target", cluster="target")
-    return first_problem((_has_room(context, namespace) for namespace in inventory.namespaces), none=unknown("the app has no workload"))
+    return first_problem((_has_room(context, namespace) for namespace in inventory.namespaces), none=skip("the app has no workload"))
 
 
 def _has_room(context: Context, namespace: str) -> CheckResult:

@@ -50,7 +50,8 @@ def app_is_as_planned(context: Context) -> CheckResult:
     members = ", ".join(f"{m.kind} {m.name}" for m in inventory.members)
     hosts = ", ".join(dict.fromkeys(f"{host.name} by {host.kind.partition('.')[0]} {host.ingress}" for host in inventory.hosts)) or "no route"
     values = {"value": members, "threshold": ", ".join(context.app.members) or context.app.name, "cluster": "source"}
-    return ok(f"{members} in {', '.join(inventory.namespaces)}; {hosts}; {products(inventory.platforms)}", **values)
+    workloads = f"{members} in {', '.join(inventory.namespaces)}" if members else "no workload"
+    return ok(f"{workloads}; {hosts}; {products(inventory.platforms)}", **values)
 
 
 @check(data=NO_DATA, scenario="stateless-with-volume", reads=("source",), sources="facts/kubernetes#reclaim-policy")

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.objects import labels_of
-from portkey_migrate.apps.assignment.selection import Selecting
+from portkey_migrate.apps.assignment.selection import Selecting, selectors_by_name
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.network.routes import Backend, rules_of
 from portkey_migrate.apps.nodes.devices import has_portable_device
@@ -39,7 +39,7 @@ class Claim:
 
 @dataclass(frozen=True)
 class FoundApp:
-    """Workloads that move together."""
+    """Workloads that move together, or routes and Services that have none."""
 
     name: str
     workloads: tuple[ObjectKey, ...]
@@ -77,7 +77,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
     return FoundApp(
         name=app.name,
         workloads=app.workloads,
-        select=selecting.selectors_for(app.name, app.workloads),
+        select=selecting.selectors_for(app.name, app.workloads) if app.workloads else selectors_by_name(app.named),
         claims=tuple(_claims(app, assignment, mounts)),
         folders=tuple(mount.name for mount in mounts if mount.key == "hostPath"),
         hosts=dict(_hosts(app, assignment)),

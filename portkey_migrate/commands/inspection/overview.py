@@ -19,7 +19,7 @@ def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence
         {
             "name": name,
             "method": plan.apps[name].method,
-            "namespaces": list(app.namespaces),
+            "namespaces": list(app.namespaces) or sorted({key.namespace for key in app.named}),
             "deployedBy": [str(key) for key in app.deployed_by],
             "blockedBy": [{"check": check, "message": message} for check, message in blockers.get(name, ())],
         }

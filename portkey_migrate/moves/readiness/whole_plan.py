@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.assignment.selection import selectors_by_name
+from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown
 from portkey_migrate.core.text import listed
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
@@ -26,7 +30,7 @@ def everything_is_assigned(context: Context) -> CheckResult:
         return unknown(error.what, error.advice, cluster="source")
     if unassigned:
         advice = Fix("add each to an app in phases/apps.yaml. To give them up, add to phases/migration.yaml:")
-        fix = [advice, *file_lines("leave-behind:", "  objects:", *(f"  - {name}" for name in unassigned))]
+        fix = [*_entries_for_routes(context, unassigned), advice, *file_lines("leave-behind:", "  objects:", *(f"  - {name}" for name in unassigned))]
         what = f"these would end with K3s, because they move with no app: {listed(unassigned, _SHOWN)}"
         return block(what, fix, value=len(unassigned), threshold=0, cluster="source")
     return ok("each workload, claim and route of K3s is accounted for", value=0, threshold=0, cluster="source")
@@ -47,6 +51,19 @@ def plan_can_finish(context: Context) -> CheckResult:
     data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
     before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()
     return next((result for run in before_the_end if not (result := run(context)).passes), order)
+
+
+def _entries_for_routes(context: Context, unassigned: list[str]) -> list[Fix]:
+    """The lines that carry the routes without a workload."""
+    has_routes = any(ObjectKey.parse(name).kind in ROUTE_KINDS for name in unassigned)
+    apps = read_assignment(context).missing_apps() if has_routes else {}
+    lines = []
+    for name, keys in apps.items():
+        lines += [f"  {name}:", "    method: stateless", "    soak: 0s", "    select:"]
+        for selector in selectors_by_name(keys):
+            lines += [f"    - namespace: {selector.namespace}", "      names:", *(f"      - {text}" for text in selector.names)]
+    advice = Fix("routes without a workload are apps of their own. Add these to phases/apps.yaml, and to a phase like the other apps:")
+    return [advice, *file_lines("apps:", *lines)] if apps else []
 
 
 def ends_k3s(plan: Plan, context: Context) -> bool:

@@ -56,6 +56,9 @@ class Place:
 
     @property
     def label(self) -> str:
+        """What is asked, for a message. An open port shows nothing about a URL."""
+        if self.host is not None and not self.path:
+            return f"port {self.port} of {self.host.asked_name}"
         if self.open_port is None:
             return self.url
         return f"{'node port' if self.is_node_port else 'port'} {self.port} of Service {self.open_port.namespace}/{self.open_port.service}"
@@ -80,6 +83,11 @@ def places_of(inventory: AppInventory) -> list[Place]:
         places += [Place(open_port=open_port)] if open_port.addresses else []
         places += [Place(open_port=open_port, is_node_port=True)] if open_port.node_port else []
     return list({place.key: place for place in places}.values())
+
+
+def is_external(place: Place, inventory: AppInventory) -> bool:
+    """Whether another computer answers at a place, and no Pod of the app."""
+    return place.host.is_external if place.host is not None else not inventory.members
 
 
 def plain_http_beside(places: Sequence[Place]) -> list[Place]:

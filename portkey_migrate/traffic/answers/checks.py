@@ -65,6 +65,8 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     answers_record.keep(context, record)
     values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in record.items()}
     doubts = [*_doubts(hidden), *(f"{place.label} cannot be compared: its address on K3s is unknown" for place in without_address)]
+    if silent := [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.is_unanswered]:
+        return warn(_joined([*silent, *doubts]), "the computer behind it may be switched off. The route moves: try it when that is on", **values)
     if doubts:
         return warn(_joined(doubts), "try these yourself after the move; `http:` in phases/apps.yaml names a path that shows more", **values)
     return ok(_joined([f"{entry.place.label}: {describe(entry.answer)}" for entry in recorded]) or "the app has no route and no open port", **values)
@@ -285,7 +287,7 @@ def compare(comparison: Comparison, name: str, requests: Sequence[Request], wait
 def _distrusted_proxy(comparison: Comparison, name: str, difference: Difference) -> str:
     """The likely cause of a refusal that has lasted longer than an ingress controller needs to follow a change."""
     (before, now), context = difference.statuses, comparison.context
-    is_refusal = before and now in (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN)
+    is_refusal = comparison.inventory.members and before and now in (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN)
     if not is_refusal or "source" not in context.sides or comparison.waited(f"{name} {now}") < _USUAL_WAIT:
         return ""
     return explain_refusal(before, now, networks_of_nodes(context, "source"), networks_of_nodes(context, "target"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from functools import cached_property, partial
@@ -11,9 +12,11 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Side, value_at
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREETS, WAITS, Answer
+from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed, shell_word
@@ -24,17 +27,23 @@ from portkey_migrate.traffic.answers.asking import (
     PodAnswer,
     address_of,
     container_port,
+    is_external,
     places_of,
     plain_http_beside,
     ready_pods_behind,
     service_at,
 )
+from portkey_migrate.traffic.answers.other_computers import is_silent, may_be_switched_off
 
 # ---- differences between two answers, and their likely remedies ----
 
 #: Ingress controllers use different statuses for the same redirect.
 _SAME_REDIRECT = {308: 301, 307: 302, 303: 302}
 _CONNECTIONS = {CLOSED: "no connection", GREETS: "a connection with a greeting", WAITS: "a connection without a greeting"}
+_ADMIT_TALOS = (
+    "let the computer behind it admit the nodes of Talos, in its firewall and as proxies. "
+    "Its Service also needs the same endpoints, or the same name in DNS, on both clusters"
+)
 
 
 class Severity(IntEnum):
@@ -167,6 +176,8 @@ def _route(place: Place) -> str:
 
 
 def _look_at_pods(place: Place, side: str) -> Fix:
+    if place.host is not None and place.host.is_external:
+        return Fix(_ADMIT_TALOS)
     owner = place.host or place.open_port
     namespace = owner.service_ref(side).namespace if owner is not None else ""
     return LookAtPod(
@@ -197,6 +208,11 @@ class Recorded(NamedTuple):
 
     @property
     def has_failed(self) -> bool:
+        """Whether the app has failed. Another computer may be switched off."""
+        return self.is_unanswered and not (self.place.host is not None and self.place.host.is_external)
+
+    @property
+    def is_unanswered(self) -> bool:
         return bool(self.place.path) and self.answer.is_failure
 
 
@@ -308,7 +324,8 @@ class Comparison:
                 continue
             if address := self.address(place, side):
                 requests.append(self.at_address(place, side, address))
-            elif place.host is not None or moves:  # another Service need not get an address on Talos: its clients go on using K3s
+            elif (place.host is not None and not self._has_given_up_routes) or moves:
+                # Another Service need not get an address on Talos: its clients go on using K3s.
                 remedy = f"give its {'load balancer' if moves else 'ingress controller or Gateway'} on {CLUSTERS[side]} an address"
                 # While K3s runs, users can go on reaching a host there. A controller on the nodes' own network publishes no address.
                 severity = Severity.NOTICE if self.inventory.strategy == ROLLING and not moves else Severity.DOWN
@@ -316,10 +333,16 @@ class Comparison:
                 requests.append(Request(f"{side} {place.key}", place.label, partial(list, [missing])))
         return requests
 
+    @property
+    def _has_given_up_routes(self) -> bool:
+        return Loss(self.subject, "routes") in (self.context.plan.accepted_losses or ())
+
     def at_address(self, place: Place, side: Side, address: str) -> Request:
         before = self.before(place)
         listen = self.timeout if before is not None and before.connection == GREETS else 0.0 if self.in_downtime else asking.LISTEN
         has_https = any(other.path and other.url == place.url.replace("http:", "https:", 1) != place.url for other in self.places)
+        if before is not None and is_external(place, self.inventory):
+            return self._to_another_computer(place, side, address, before, has_https=has_https)
 
         def send() -> list[Difference]:
             now = asking.ask(self.context, place, address, listen, self.timeout, headers=before.request_headers if before is not None else None)
@@ -327,6 +350,33 @@ class Comparison:
             return [] if is_unused else list(differences(place, side, before, now, has_https=has_https))
 
         return Request(f"{side} {place.key}", place.label, send)
+
+    def _to_another_computer(self, place: Place, side: Side, address: str, before: Answer, *, has_https: bool) -> Request:
+        """Such a computer goes off and on whatever a move does. So if its answer differs from the record, the one through K3s decides."""
+        of_k3s = ""
+        if side == "target" and self.inventory.strategy == ROLLING and "source" in self.context.sides:
+            with suppress(Unreachable):
+                of_k3s = address_of(self.context, self.inventory, place, "source")
+        # In a downtime, an open port is not watched for a greeting that it has not given before.
+        listen = 0.0 if self.in_downtime and before.connection == WAITS else asking.LISTEN
+        ask = partial(asking.ask, self.context, place, listen=listen, timeout=self.timeout, headers=before.request_headers)
+
+        def send() -> list[Difference]:
+            now = ask(address)
+            found = list(differences(place, side, before, now, has_https=has_https))
+            if not found:
+                return []
+            on_k3s = ask(of_k3s) if of_k3s not in ("", address) else None
+            if on_k3s is not None and not is_silent(on_k3s) and (is_silent(now) or is_silent(before)):
+                found = list(differences(place, side, on_k3s, now, has_https=has_https))
+                return [difference._replace(remedy=_ADMIT_TALOS) for difference in found] if may_be_switched_off(now, on_k3s) else found
+            if may_be_switched_off(now, now if side == "source" else on_k3s or before):
+                notice = found[0]._replace(severity=Severity.NOTICE, remedy="the computer behind it may be switched off: try it when that is on")
+                return [] if is_silent(before) else [notice]
+            is_on_again = bool(place.path) and is_silent(before) and not is_silent(now) and not now.is_default_page
+            return [] if is_on_again else found
+
+        return Request(f"{side} {place.key}", f"{place.label} (it had no answer)" if is_silent(before) else place.label, send)
 
     def _waits_in_vain(self, place: Place, address: str) -> bool:
         """Whether it is only a relay that holds the connection, for a port on which the app does not listen. It then ends at the limit."""

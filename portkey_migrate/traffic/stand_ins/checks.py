@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import takewhile
 
 from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
 from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import CLUSTERS, Ref
 from portkey_migrate.core.model.relays import AppStandIn
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -35,26 +38,59 @@ def _of_others(context: Context) -> Sequence[AppStandIn]:
     return [stand_in for stand_in in read_stand_ins(context) if f"app/{stand_in.app}" != context.subject]
 
 
-@check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
+def _called_apps(context: Context) -> set[str]:
+    """The apps whose Services the settings of this app name. A Service that it shares with them moves with it."""
+    name = context.subject.partition("/")[2]
+    assignment = read_assignment(context, context.app)
+    called: set[str] = set()
+    for workload in assignment.apps[name].workloads:
+        places = (assignment.places[service] for service in assignment.calls_of(workload))
+        called.update(*(place.apps for place in places if name not in place.apps))
+    return called
+
+
+@check(losses=("calls",), scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
 def callers_still_reach_the_app(context: Context) -> CheckResult:
-    """Each app that stays on the source can get a stand-in on the target, and no policy of a network plugin keeps the entrance from this app."""
+    """Each app on the source that this app names can get a stand-in on the target, and no policy of a network plugin keeps out the entrance."""
     if not _has_stand_ins(context):
         return skip(_WITHOUT_RELAYS, cluster="both")
-    others = _of_others(context)
-    problems = [f"{stand_in.app} ({stand_in.problem})" for stand_in in others if stand_in.problem]
-    of_plugins, sentences, fixes = plugin_policies(inventory_of(context), context) if inventory_of(context).relays else {}, [], []
-    policies = [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if ENTRANCE not in str(policy)]
-    values = {"value": len(problems) + len(policies), "threshold": 0, "callers": [*inventory_of(context).network_needs.callers], "cluster": "both"}
-    if problems:
-        sentences.append(f"Pods on Talos cannot call {listed(problems)}")
-        fixes.append("if this app calls one of them, move that one first. Otherwise give it `called: false` in phases/apps.yaml")
-    if policies:
-        sentences.append(f"{listed(policies)} may refuse the entrance, through which users and callers of the other cluster reach the app")
-        fixes.append(f"if that policy limits who reaches the app, let it admit the Pods of namespace {ENTRANCE}")
-    if sentences:
-        return warn("; ".join(sentences), fixes, **values)
-    planned = listed([stand_in.app for stand_in in others])
-    return ok(f"Pods on Talos can also call the planned apps: {planned}" if others else "no other planned app needs a stand-in", **values)
+    findings = [*_lost_calls(context), *_lack_of_own_stand_in(context), *_policies_against_the_entrance(context)]
+    planned = listed([stand_in.app for stand_in in _of_others(context) if not stand_in.problem])
+    passed = ok(f"Pods on Talos can also call the planned apps: {planned}" if planned else "no other planned app gets a stand-in")
+    result = worst_of(findings, passed)
+    callers = [*inventory_of(context).network_needs.callers]
+    return result.changed(values={**result.values, "value": len(findings), "threshold": 0, "callers": callers, "cluster": "both"})
+
+
+def _lost_calls(context: Context) -> Iterator[CheckResult]:
+    """Until this app is prepared, the check counts on the apps that the plan moves before it."""
+    is_prepared = context.migration.reached(context.subject, "prepared")
+    for stand_in in _of_others(context):
+        if stand_in.problem and stand_in.app in _called_apps(context) and (is_prepared or stand_in.app not in _apps_before(context)):
+            what = f"the app names a Service of {stand_in.app}, which Pods on Talos cannot call while it runs on K3s ({stand_in.problem})"
+            yield known_loss(context, "calls", what, f"move {stand_in.app} first: put it before this app in phases/")
+
+
+def _lack_of_own_stand_in(context: Context) -> Iterator[CheckResult]:
+    """A caller can have the address in its database, where no check sees it."""
+    for stand_in in read_stand_ins(context):
+        if f"app/{stand_in.app}" != context.subject or not stand_in.problem:
+            continue
+        if earlier := [app for app in _apps_before(context) if not context.migration.reached(f"app/{app}", "routed")]:
+            what = f"the plan moves {listed(earlier)} first, and Pods on Talos cannot call this app meanwhile ({stand_in.problem})"
+            yield warn(what, "if one of them calls it, move it before that one. Otherwise give it `called: false` in phases/apps.yaml")
+
+
+def _apps_before(context: Context) -> list[str]:
+    subjects = takewhile(lambda subject: subject != context.subject, context.plan.subjects())
+    return [subject.removeprefix("app/") for subject in subjects if subject.startswith("app/")]
+
+
+def _policies_against_the_entrance(context: Context) -> Iterator[CheckResult]:
+    of_plugins = plugin_policies(inventory_of(context), context) if inventory_of(context).relays else {}
+    if policies := [f"{key.kind.partition('.')[0]} {key.name}" for key, policy in of_plugins.items() if ENTRANCE not in str(policy)]:
+        what = f"{listed(policies)} may refuse the entrance, through which users and callers of the other cluster reach the app"
+        yield warn(what, f"if that policy limits who reaches the app, let it admit the Pods of namespace {ENTRANCE}")
 
 
 @check(scenario="no-room-for-relays", sources="facts/kubernetes#room-on-other-nodes")
@@ -107,8 +143,8 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
     if waiting:
         result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
         return result.changed(fix=Fix(to_copy=f"{kube_of(context, 'target').kubectl()} get replicasets,pods -A -l {RELAY_LABEL}"))
-    if changed:
-        return warn(f"{listed(changed)} has changed on K3s, so calls from Talos may fail", Fix(to_copy="migrate refresh"), **values)
+    if called := [app for app in changed if app in _called_apps(context)]:  # `migrate guard` reports the others
+        return warn(f"{listed(called)} has changed on K3s, so calls from Talos may fail", Fix(to_copy="migrate refresh"), **values)
     return ok(f"the relays of {len(others)} planned apps are ready", **values)
 
 

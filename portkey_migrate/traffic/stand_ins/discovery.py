@@ -73,6 +73,7 @@ def _stand_in_of(app: App, assignment: Assignment, context: Context) -> AppStand
     keys = [*assigned.of_kind(*COPIED_KINDS), *(key for key in assigned.created if key.kind == "Service")]
     if not any(key.kind == "Service" for key in keys):
         return None
+    keys += [endpoints for key in keys if (endpoints := assignment.external.endpoints_of(key))]
     try:
         relays = read_relays(read_workloads(app, assignment), assignment)
     except Blocked:
@@ -93,7 +94,8 @@ def _problems(objects: Sequence[Ref], of_app: Sequence[ObjectKey], assignment: A
     yield from (f"its {key.kind} {key.name} is copied only with the app" for key in of_app if is_other_policy(key.kind))
     for ref in objects:
         found = find(ref, context)
-        if ref.kind == "Service" and found is not None and not value_at(found, MADE_BY_FIELD):
+        is_external = ObjectKey(ref.kind, ref.namespace, ref.name) in assignment.external.keys  # it selects no relay
+        if ref.kind == "Service" and found is not None and not value_at(found, MADE_BY_FIELD) and not is_external:
             yield f"Talos has a Service {ref.namespace}/{ref.name} of its own"
         if ref.kind == "NetworkPolicy" and found is None:
             policy = assignment.objects[ObjectKey(ref.kind, ref.namespace, ref.name)]

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.argocd import copies, root
 from portkey_migrate.apps.gitops.argocd.applications import REFRESH, is_automated, progress_of, words_of
 from portkey_migrate.apps.gitops.argocd.folder import KINDS, build, has_inline_settings
@@ -242,8 +243,8 @@ class ArgoCd(GitOps):
         lists = [set(_deployed(_application(application, context))) for application in inventory.applications]
         # An Application that has not listed its objects can deploy any of them.
         others = [name for name in inventory.owned if not any(name in deployed or not deployed for deployed in lists)]
-        by_hand = [name for name in others if rule_of(kind_in(name)).is_copied and not _is_tracked(name, context)]
-        return objects_to_copy((*by_hand, *inventory.shared), inventory, context)
+        by_hand = [name for name in others if rule_of(kind_in(name)).is_copied and not _is_tracked(name, inventory, context)]
+        return objects_to_copy((*by_hand, *_endpoints(inventory, context), *inventory.shared), inventory, context)
 
     def shared_deployers(self, inventory: AppInventory, context: Context) -> tuple[SharedDeployer, ...]:
         shared = []
@@ -295,9 +296,16 @@ def _deployed(application: Mapping[str, Any]) -> Iterator[str]:
     return map(resource_name, value_at(application, "status.resources") or [])
 
 
-def _is_tracked(name: str, context: Context) -> bool:
-    """Whether Argo CD has created an object. It does not list those of hooks."""
-    return bool(value_at(context.get(Ref("source", *name.split("/", 2))).object, TRACKED_BY))
+def _is_tracked(name: str, inventory: AppInventory, context: Context) -> bool:
+    """Whether an Application of the app has created an object. Argo CD does not list those of hooks."""
+    tracking_id = value_at(context.get(Ref("source", *name.split("/", 2))).object, TRACKED_BY) or ""
+    return tracking_id.partition(":")[0].rpartition("_")[2] in inventory.applications
+
+
+def _endpoints(inventory: AppInventory, context: Context) -> list[str]:
+    """The Endpoints of the app's external Services. Argo CD 3 excludes that kind by default, so it would sync only the Service."""
+    external = read_assignment(context, context.app).external
+    return [str(key) for name in inventory.owned if (key := external.endpoints_of(ObjectKey.parse(name)))]
 
 
 def _recorded_policy(application: str, context: Context) -> Fields | None:

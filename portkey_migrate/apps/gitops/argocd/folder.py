@@ -135,7 +135,8 @@ def _obstacle(key: ObjectKey, installation: Installation, assignment: Assignment
     application, options = assignment.objects[key], chart_source(assignment.objects[key]).get("helm") or {}
     are_taken_out = any(value is None and DEPLOYS_APPS.fullmatch(path) for path, value in installation.overrides.items())
     deployers = set(assignment.index.of_kind("Application", "ApplicationSet"))
-    others = {*assignment.keys("left-behind"), *assignment.keys("app"), *deployers} - (deployers if are_taken_out else set())
+    of_running_apps = (other for other in assignment.keys("app") if assignment.apps[assignment.places[other].apps[0]].workloads)
+    others = {*assignment.keys("left-behind"), *of_running_apps, *deployers} - (deployers if are_taken_out else set())
     deploying = [source for source in sources_of(application) if source.get("chart") or source.get("path")]
     if len(deploying) > 1 or key in map(assignment.deployers.source_of, others):
         return "it deploys more than the plan installs"

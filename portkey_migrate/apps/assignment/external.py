@@ -1,0 +1,68 @@
+"""Recognises routes and Services without a workload, such as those for a NAS (docs/reference/traffic.md#routes-without-a-workload)."""
+
+from __future__ import annotations
+
+from portkey_migrate.apps.assignment.objects import Object, ObjectIndex, labels_of
+from portkey_migrate.apps.network.routes import ROUTE_KINDS, other_backends, rules_of
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+
+
+def is_mirrored(endpoint_slice: Object) -> bool:
+    """Whether Kubernetes has made an EndpointSlice from Endpoints. It deletes a copy of it (facts/kubernetes#services-without-a-selector)."""
+    return labels_of(endpoint_slice).get("endpointslice.kubernetes.io/managed-by") == "endpointslicemirroring-controller.k8s.io"
+
+
+class ExternalServices:
+    """The Services of a cluster that lead to a name, or to addresses that their owner has written."""
+
+    def __init__(self, index: ObjectIndex) -> None:
+        self._index = index
+        slices = (index.objects[key] for key in index.of_kind("EndpointSlice"))
+        self._slices = grouped((_service_of(endpoint_slice), endpoint_slice) for endpoint_slice in slices)
+        self.keys = frozenset(filter(self._is_external, index.of_kind("Service")))
+
+    def behind(self, route: ObjectKey) -> set[ObjectKey]:
+        """The external Services to which a route leads."""
+        return self._backends(route) & self.keys
+
+    def needs_no_workload(self, key: ObjectKey) -> bool:
+        """Whether an object is an external Service, a route to one, or a route that the ingress controller answers itself, as with a redirect."""
+        if key.kind not in ROUTE_KINDS:
+            return key in self.keys
+        return bool(self.behind(key)) or not (self._backends(key) or other_backends(self._index.objects[key]))
+
+    def endpoints_of(self, service: ObjectKey) -> ObjectKey | None:
+        """The Endpoints of an external Service. That kind is not listed, so a mirrored slice shows that they exist."""
+        has_endpoints = service in self.keys and any(map(is_mirrored, self._slices.get(service, ())))
+        return service._replace(kind="Endpoints") if has_endpoints else None
+
+    def destinations(self, service: ObjectKey) -> list[str]:
+        """The name or the addresses to which a Service leads."""
+        if name := value_at(self._index.objects[service], "spec.externalName"):
+            return [name]
+        return [endpoint["addresses"][0] for endpoint in self._endpoints(service) if endpoint.get("addresses")]
+
+    def _is_external(self, service: ObjectKey) -> bool:
+        """A program such as Patroni writes the addresses of its own Pods for a Service without a selector."""
+        spec = self._index.objects[service].get("spec") or {}
+        if spec.get("selector") or service in self._index.owners:
+            return False
+        return not any("targetRef" in endpoint for endpoint in self._endpoints(service))
+
+    def _endpoints(self, service: ObjectKey) -> list[Object]:
+        endpoints: list[Object] = []
+        for endpoint_slice in self._slices.get(service, ()):
+            endpoints += endpoint_slice.get("endpoints") or ()
+        return endpoints
+
+    def _backends(self, route: ObjectKey) -> set[ObjectKey]:
+        services: set[ObjectKey] = set()
+        for rule in rules_of(route, self._index.objects):
+            services.update(backend.service for backend in rule.backends)
+        return services
+
+
+def _service_of(endpoint_slice: Object) -> ObjectKey:
+    return ObjectKey("Service", endpoint_slice["metadata"].get("namespace", ""), labels_of(endpoint_slice).get("kubernetes.io/service-name", ""))

@@ -7,6 +7,7 @@ from hashlib import sha256
 import pytest
 import yaml
 
+from tests.e2e import nas
 from tests.e2e.argocd_home import APPS, ArgoCdHome
 from tests.e2e.judge.users import ask
 from tests.e2e.site import argocd
@@ -186,3 +187,28 @@ def test_talos_runs_the_home_from_the_same_git_and_the_same_image(argocd_home):
     finish(argocd_home)
     assert_that_talos_follows_git(argocd_home)
     assert_that_a_file_alone_cannot_sync(argocd_home)
+
+
+def test_routes_to_a_nas_move_with_their_own_application_or_before_that_of_an_app(argocd_home, guest):
+    home = argocd_home
+    beside_blog = "http://files.home.arpa/"
+    objects = "---".join(nas.MANIFEST.read_text().split("---")[1:])  # Argo CD creates the namespaces
+    home.bootstrap()
+    (home.repository.folder / "apps/nas").mkdir()
+    (home.repository.folder / "apps/nas/app.yaml").write_text(objects)
+    (home.repository.folder / "apps/blog/files.yaml").write_text(objects.replace("namespace: nas", "namespace: blog").replace("nas", "files"))
+    home.commit()
+    home.source.kubectl("annotate", "applicationset/apps", "--namespace=argocd", "--overwrite", "argocd.argoproj.io/application-set-refresh=true")
+    with nas.switched_on(guest):
+        wait_for("the routes on K3s", lambda: all(nas.answers_through(home.source, url) for url in (nas.URL, beside_blog)))
+        home.init()
+        advance_until(home, lambda _: home.reports.apps()["files"]["state"] == "committed")
+        home.do("advance app blog --to protected")
+        home.do("advance app blog --to committed")
+        assert automated(home.target) == {"nas", "blog"}
+        assert all(nas.answers_through(home.target, url) for url in (nas.URL, beside_blog))
+        home.do("rollback app external-nas --to planned")
+        home.do("rollback app blog --to planned")
+        wait_for("the end of the route on Talos", lambda: not nas.answers_through(home.target))
+        assert nas.answers_through(home.target, beside_blog)
+        assert nas.answers_through(home.source)

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.e2e import nas
 from tests.e2e.flux_home import VERSIONS, FluxHome
 from tests.e2e.judge.users import ask
 from tests.e2e.site import helm_controller
@@ -20,8 +21,8 @@ THEME = "{apiVersion: v1, kind: ConfigMap, metadata: {name: theme, namespace: no
 
 
 @pytest.fixture
-def flux_home(tmp_path, installed, site):
-    with ExitStack() as stack:
+def flux_home(tmp_path, installed, site, guest):
+    with ExitStack() as stack, nas.switched_on(guest):
         yield FluxHome(tmp_path, installed, site, stack)
 
 
@@ -36,6 +37,8 @@ def secret_on_talos(home, namespace, name, key="token"):
 def plan(home):
     home.bootstrap()
     home.start_users()
+    home.wait_for_flux(home.source, home.git.commit({"platform/configs/nas.yaml": nas.MANIFEST.read_text()}))
+    wait_for("the route to the NAS", lambda: nas.answers_through(home.source))
     assert home.served_by(EXTRA_PORT) == "porch"
     home.init()
     preflight = home.migrate("preflight")
@@ -90,7 +93,7 @@ def take_over_again_without_an_upgrade(home):
 
 
 def finish(home):
-    home.site.set_addresses([f"{app}.home.arpa" for app in APPS], home.target.machine.address)
+    home.site.set_addresses([f"{app}.home.arpa" for app in (*APPS, "nas")], home.target.machine.address)
     home.advance_until("migrate finish")
     home.do("finish")
     home.source.stop()
@@ -98,6 +101,8 @@ def finish(home):
 
 
 def assert_that_talos_runs_as_k3s_did(home):
+    assert nas.answers_through(home.target)
+    assert home.target.get("/api/v1/namespaces/nas/endpoints/nas")["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] == "configs"
     talos = home.target
     assert home.served_by(EXTRA_PORT) == "loft"
     [traefik], [cert_manager] = (talos.workloads(name)[0]["spec"]["template"]["spec"]["containers"] for name in ("traefik", "cert-manager"))

@@ -6,6 +6,7 @@ import pytest
 
 from portkey_migrate.apps.network.route_addresses import current_address
 from portkey_migrate.core.model import Selector, Task
+from portkey_migrate.core.model.plan import AllAtOnce
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.manifests import ingress, manifest, service, workload
@@ -197,6 +198,19 @@ def test_gateway_is_named_before_talos_exists():
     del clusters.systems["target"]
     result = clusters.check("routes-are-served")
     assert (result.verdict, result.message) == ("warn", "the routes of the app need Gateway network/home on Talos")
+
+
+def test_gateway_that_no_task_mentions_is_a_loss_if_everything_moves_at_once():
+    clusters = clusters_with(gateway_route(), gateway(listener("HTTP", 80)))
+    del clusters.systems["target"]
+    clusters.plan = replace(clusters.plan, accepted_losses=())
+    assert clusters.check("routes-are-served").verdict == "warn"
+    clusters.plan = replace(clusters.plan, all_at_once=AllAtOnce(0, ""))
+    result = clusters.check("routes-are-served")
+    assert result.verdict == "block"
+    assert all(words in result.fix for words in ("named install-home", "- app/wiki:routes"))
+    clusters.plan = replace(clusters.plan, tasks={"install-home": Task("install-home", "run")})
+    assert clusters.check("routes-are-served").verdict == "warn"
 
 
 def external_dns(*arguments):

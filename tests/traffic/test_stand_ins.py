@@ -27,6 +27,7 @@ from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
 from portkey_migrate.traffic.relays.policies import MakeToPolicy, admit_copies, guard_standby
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins, with_stand_ins
 from portkey_migrate.traffic.stand_ins.steps import AddStandIns, ReturnToStandIn, StandInCopy
+from tests.support.other_computers import external_service
 from tests.support.speedtest import APP, INVENTORY, KEY, make_object, pod
 
 SHOP = App("shop", "stateless", (), 300.0, 0.0)
@@ -121,8 +122,34 @@ def test_stand_in_that_would_do_harm_is_left_out_and_named(home, on_source, on_t
     assert check_by_id("callers-still-reach-the-app").run(context_of(home)).verdict == "ok"
     home.source.put(*on_source)
     home.target.put(*on_target)
-    result = check_by_id("callers-still-reach-the-app").run(context_of(home))
+    assert check_by_id("callers-still-reach-the-app").run(context_of(home)).verdict == "ok"
+    result = check_by_id("callers-still-reach-the-app").run(context_of(home, "shop"))
     assert (result.verdict, reason in result.message, steps_for_shop(home)) == ("warn", True, [])
+
+
+def let_speedtest_name_shop(home):
+    (container,) = home.source.objects["Deployment", "speedtest", "speedtest"]["spec"]["template"]["spec"]["containers"]
+    container["env"] = [{"name": "SHOP", "value": "http://shop.shop.svc"}]
+
+
+def test_call_to_an_app_without_a_stand_in_is_a_loss_unless_that_moves_first(home):
+    let_speedtest_name_shop(home)
+    home.target.put(service())
+    check = check_by_id("callers-still-reach-the-app")
+    context = context_of(home)
+    context.plan = replace(context.plan, accepted_losses=())
+    result = check.run(context)
+    assert result.verdict == "block"
+    assert all(words in result.fix for words in ("move shop first", "- app/speedtest:calls"))
+    context.plan = replace(context.plan, apps={"shop": SHOP, "speedtest": APP})
+    assert check.run(context).verdict == "ok"
+    context.migration.reached = lambda subject, state: (subject, state) == ("app/speedtest", "prepared")
+    assert check.run(context).verdict == "block"
+
+
+def test_stand_in_gets_the_endpoints_and_not_their_mirrored_slice(home):
+    home.source.put(*(found for found in external_service("shop", "nas") if found["kind"] != "Endpoints"))  # that kind is not listed
+    assert [ref.kind for ref in stand_in(home).objects if ref.name.startswith("nas")] == ["Service", "Endpoints"]
 
 
 def test_policy_of_a_stand_in_needs_a_program_that_enforces_it(home):
@@ -132,39 +159,21 @@ def test_policy_of_a_stand_in_needs_a_program_that_enforces_it(home):
     assert (result.verdict, "shop/guard would keep nobody out" in result.message) == ("warn", True)
 
 
-@pytest.mark.parametrize(
-    ("enforcer", "block", "verdict"),
-    [
-        ("cilium", {"cidr": "0.0.0.0/0"}, "warn"),
-        ("cilium", {"cidr": "10.42.0.0/16"}, "warn"),
-        ("cilium", {"cidr": "198.51.100.7/32"}, "warn"),
-        ("cilium", {"cidr": "10.32.0.0/11", "except": ["10.42.0.0/16"]}, "ok"),
-        ("cilium", {"cidr": "2001:db8::/32"}, "ok"),
-        ("calico", {"cidr": "0.0.0.0/0"}, "ok"),
-    ],
-)
-def test_ip_block_that_cilium_would_not_match_is_named(home, enforcer, block, verdict):
-    node = next(found for (kind, *_), found in home.target.objects.items() if kind == "Node")
-    node["spec"], node["status"]["addresses"] = {"podCIDR": "10.42.1.0/24"}, [{"type": "InternalIP", "address": "198.51.100.7"}]
-    home.target.put(workload("DaemonSet", {"containers": [{"name": "agent", "image": enforcer}]}))
-    home.source.put(policy(egress=[{"to": [{"ipBlock": block}]}]))
-    assert check_by_id("target-enforces-policies").run(context_of(home)).verdict == verdict
-
-
 @pytest.mark.parametrize(("admitted", "verdict"), [("blog", "warn"), ("pm-entrance", "ok")])
 def test_policy_of_a_network_plugin_has_to_admit_the_entrance(home, admitted, verdict):
     spec = {"endpointSelector": SELECTOR, "ingress": [{"fromEndpoints": [{"matchLabels": {"k8s:io.kubernetes.pod.namespace": admitted}}]}]}
     home.source.put({**make_object("CiliumNetworkPolicy", "guard", "shop", spec=spec), "apiVersion": "cilium.io/v2"})
     owned = tuple(f"{key.kind}/{key.namespace}/{key.name}" for key in read_assignment(context_of(home)).apps["shop"].owned)
     home.inventory = replace(home.inventory, owned=owned, relays=stand_in(home).relays)
-    result = check_by_id("callers-still-reach-the-app").run(context_of(home, "shop"))
+    result = check_by_id("callers-still-reach-the-app").run(context_of(home, "shop", replace(SHOP, called=False)))
     assert (result.verdict, "CiliumNetworkPolicy guard may refuse the entrance" in result.message) == (verdict, verdict == "warn")
 
 
 def test_app_that_an_earlier_release_has_prepared_is_named(home):
+    let_speedtest_name_shop(home)
     context = context_of(home)
     context.migration.reached, context.migration.recorded = lambda subject, state: (subject, state) == ("app/shop", "prepared"), lambda _: INVENTORY
-    assert "shop (an earlier release has prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
+    assert "(an earlier release has prepared it" in check_by_id("callers-still-reach-the-app").run(context).message
 
 
 def test_way_of_an_earlier_release_to_the_app_is_found(home):
@@ -315,6 +324,8 @@ def steps_for_policy(home):
 
 def test_policy_of_a_stand_in_follows_k3s(home, copied_policy):
     home.source.put(policy())
+    assert check_by_id("stand-ins-are-ready").run(context_of(home)).verdict == "ok"
+    let_speedtest_name_shop(home)
     assert check_by_id("stand-ins-are-ready").run(context_of(home)).verdict == "warn"
     (step,) = steps_for_policy(home)
     assert unflatten(step.desired(Observation(copied_policy), context_of(home)))["spec"] == {

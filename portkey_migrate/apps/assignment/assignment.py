@@ -126,6 +126,7 @@ class Assignment:
         """The apps without workloads that would carry the routes and external Services of no app, each with what its `select` has to name."""
         routes = [key for key in self.unaccounted() if self.external.needs_no_workload(key)]
         services = {key for key in self.external.keys if self.places[key].assignment == "unassigned"} | self._called_beside_platform()
+        services = set(filter(self.external.destinations, services))
         for route in routes:
             services -= self.external.behind(route)
         return without_workloads([*routes, *services], self.index, self.deployers, self.apps)

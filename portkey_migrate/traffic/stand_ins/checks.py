@@ -49,7 +49,7 @@ def _called_apps(context: Context) -> set[str]:
     return called
 
 
-@check(losses=("calls",), scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
+@check(blocks=False, losses=("calls",), scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
 def callers_still_reach_the_app(context: Context) -> CheckResult:
     """Each app on the source that this app names can get a stand-in on the target, and no policy of a network plugin keeps out the entrance."""
     if not _has_stand_ins(context):

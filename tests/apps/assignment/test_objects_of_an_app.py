@@ -78,9 +78,9 @@ def test_object_for_a_whole_namespace_is_shared_by_its_apps(shared):
     assert all(ObjectKey.of(shared) in assignment.apps[name].shared for name in ("blog", "wiki"))
 
 
-def test_route_to_another_computer_belongs_to_no_app():
+def test_route_to_another_computer_is_an_app_of_its_own():
     assignment = cluster(manifest("Service/default/nas", {"type": "ExternalName"}), ingress("default", "wiki-files", "nas"))
-    assert [key.name for key in assignment.unaccounted()] == ["wiki-files"]
+    assert place_of(assignment, "Ingress/default/wiki-files") == ("app", "wiki-files")
 
 
 @pytest.mark.parametrize(

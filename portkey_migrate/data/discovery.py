@@ -91,7 +91,7 @@ def _folders(assignment: Assignment, plan: Plan | None) -> list[Mount]:
     """A folder that an app mounts has the way of that app, whatever else mounts it."""
     users: dict[Mount, dict[str, None]] = {}
     for name, app in assignment.apps.items():
-        left_behind = folders_left_behind(plan.apps[name], plan) if plan is not None else set()
+        left_behind = folders_left_behind(plan.apps[name], plan) if plan is not None and app.workloads else set()
         for mount in _mounted_directly(pod_specs(assignment, app), left_behind):
             way = way_of_folder(mount.name, plan.apps[name].volumes) if plan is not None and mount.way == COPY else mount.way
             users.setdefault(mount._replace(way=way), {})[name] = None

@@ -31,7 +31,10 @@ class ExternalServices:
         """Whether an object is an external Service, a route to one, or a route that the ingress controller answers itself, as with a redirect."""
         if key.kind not in ROUTE_KINDS:
             return key in self.keys
-        return bool(self.behind(key)) or not (self._backends(key) or other_backends(self._index.objects[key]))
+        if self._backends(key):
+            return bool(self.behind(key))
+        route = self._index.objects[key]
+        return bool(value_at(route, "spec.rules") or value_at(route, "spec.routes")) and not other_backends(route)
 
     def endpoints_of(self, service: ObjectKey) -> ObjectKey | None:
         """The Endpoints of an external Service. That kind is not listed, so a mirrored slice shows that they exist."""

@@ -14,6 +14,8 @@ from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 from portkey_migrate.lab.worlds.builder import external_dns
 
+_CALLING_KINDS = ("Deployment", "StatefulSet")
+
 
 @scenario()
 def address_taken_twice(world: Simulation, _app: str) -> None:
@@ -33,7 +35,7 @@ def called_by_service_name(world: Simulation, app: str) -> None:
     """The name by which another app is called belongs to a Service of the target.
 
     The target has a Service of its own with the name of one that another app has on the source, so calls of that name cannot be led to the source.
-    See facts/kubernetes#endpoints.
+    A variable of the app names it. See facts/kubernetes#endpoints.
     """
     others = (name for name in world.environment.facts["apps"] if name != app and world.store.get("target", "Namespace", "", name) is None)
     service = next((service for name in others for service in world.store.list("source", "Service", name)), None)
@@ -42,6 +44,14 @@ def called_by_service_name(world: Simulation, app: str) -> None:
     metadata = {key: service["metadata"][key] for key in ("namespace", "name")}
     make(world, "target", {"kind": "Namespace", "metadata": {"name": metadata["namespace"]}})
     make(world, "target", {"kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 80}]}})
+    variable = {"name": "OTHER_APP", "value": f"http://{metadata['name']}.{metadata['namespace']}.svc"}
+    with_call = with_containers(lambda container: {"env": [*container.get("env", ()), variable]}, _CALLING_KINDS)
+    for cluster, facts in world.environment.facts["clusters"].items():
+        if facts.get("argocd"):
+            commit_change(world, cluster, app, with_call)
+    for kind in _CALLING_KINDS:
+        for workload in world.store.list("source", kind, app):
+            world.store.patch("source", kind, app, workload["metadata"]["name"], {"spec": with_call(workload)["spec"]}, INITIAL_WRITER)
 
 
 @scenario(after="started", needs=("host",))

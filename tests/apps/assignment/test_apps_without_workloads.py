@@ -60,6 +60,11 @@ def test_service_without_a_route_is_carried():
     assert without_workloads(alias("lan")) == {"printer": ["Service/lan/printer"]}
 
 
+def test_redirect_is_carried():
+    rule = {"match": "Host(`old.example`)", "services": [{"kind": "TraefikService", "name": "noop@internal"}]}
+    assert without_workloads(manifest("IngressRoute/lan/old", {"routes": [rule]})) == {"old": ["IngressRoute/lan/old"]}
+
+
 def test_service_beside_the_platform_is_carried_if_an_app_names_it():
     assert without_workloads(alias("kube-system"), *website("blog", "blog")) == {}
     caller = website("blog", "blog", env=["http://printer.kube-system.svc"])

@@ -82,7 +82,9 @@ def test_copies_keep_the_zone_of_k3s(case, tmp_path):
     case.edit("migration.yaml", {"source": {"timezone": ZONE}})
     case.use_printed_roles()
     wait_for("a run on K3s", lambda: runs_on(case.source))
-    case.migrate("advance app heating --to protected -y")
+    output = case.migrate("advance app heating --to protected -y")
+    assert "ConfigMap heating-local-time replaces" in output
+    assert re.search(r"went down at \S+ JST", output)
     case.migrate("advance app heating --to committed -y")
     assert node_and_offsets() == ("cellar", OFFSETS)
     assert case.target.get(CRON_JOB)["spec"]["timeZone"] == ZONE
@@ -95,7 +97,10 @@ def test_copies_keep_the_zone_of_k3s(case, tmp_path):
     assert "timeZone" not in case.source.get(CRON_JOB)["spec"]
     on_talos = runs_on(case.target)
     wait_for("another run on K3s", lambda: max(runs_on(case.source)) > max(on_talos))
-    assert not {*on_talos} & {*runs_on(case.source)}
+    runs = sorted([*on_talos, *runs_on(case.source)])
+    assert len(runs) == len({*runs})
+    if all(downtime.end - downtime.start < 30 for downtime in case.downtimes()):  # of the runs in a longer one, only the last is made up for
+        assert runs == [*range(runs[0], runs[-1] + 1)]
     case.migrate("rollback app heating --to planned -y")
     assert case.target.get("/api/v1/namespaces/heating/configmaps/heating-local-time") is None
     assert case.faults() == []

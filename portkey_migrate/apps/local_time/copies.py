@@ -14,8 +14,9 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS, pod_spec
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import AppInventory, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.core.time_zones import is_utc, zone_file
 
@@ -86,3 +87,9 @@ class MakeZoneFiles(Step):
         for volume in zone_volumes(spec, zone):
             content |= {f"binaryData.{escape_key(key_of(name))}": b64encode(zone_file(name).read_bytes()).decode() for name in volume.zones}
         return content
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        if result.passes and change.after is not None:
+            return ok(f"ConfigMap {change.ref.name} replaces the time zone of the node: mount it in your own manifest too")
+        return result

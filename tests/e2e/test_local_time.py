@@ -133,6 +133,7 @@ def test_git_gets_the_printed_lines(case, flux):
     print(refusal)  # noqa: T201 - pytest shows it
     assert process.returncode == 3
     assert "local-time-is-kept" in refusal
+    assert f"timeZone: {ZONE}" in refusal
     assert "- app/heating:local-time" in refusal
 
     revision = flux.git.commit(follow(case, refusal))

@@ -53,6 +53,9 @@ def local_time_is_kept(context: Context) -> CheckResult:
         for spec in [template] if template else [pod["spec"] for pod in context.pods(key.ref("source"))]:
             results += _of_mounts(context, key, spec)
     result = worst_of(results, ok("no change of its local time was found"))
+    if not result.passes:  # one commit can then have all lines
+        for warning in (found for found in results if found.verdict == "warn"):
+            result = result.changed(fix=[*warning.fixes, *result.fixes])
     return result.changed(values={**result.values, "cluster": "source"})
 
 
@@ -85,7 +88,7 @@ def _of_schedule(context: Context, key: ObjectKey, cron_job: Spec) -> Iterator[C
     elif not is_copied:
         what = f"CronJob {key.name} would follow UTC on Talos instead of {zone}, which can also repeat or skip one run"
         yield known_loss(context, _LOSS, what, set_time_zone(key, zone))
-    elif comes_from_git(key, inventory, context):
+    elif comes_from_git(key, inventory):
         yield warn(f"CronJob {key.name} keeps {zone} on Talos, but not if Flux creates it anew, as in a rebuild", set_time_zone(key, zone))
     else:
         yield ok(f"CronJob {key.name} gets `timeZone: {zone}`")

@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.local_time.mounts import NAME_KEY, config_map_of, key_of, with_config_map, zone_volumes
+from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN, WORKLOADS, pod_spec
@@ -27,9 +28,9 @@ def follows_the_server(kind: str, workload: Mapping[str, Any] | None) -> bool:
     return bool(schedule) and "TZ=" not in str(schedule) and not value_at(workload, "spec.timeZone")
 
 
-def comes_from_git(workload: ObjectKey, inventory: AppInventory, context: Context) -> bool:
+def comes_from_git(workload: ObjectKey, inventory: AppInventory) -> bool:
     """Whether GitOps on Talos creates a workload, or takes its copy over."""
-    return str(workload) not in inventory.objects or (bool(inventory.deployed_by) and context.uses("target", FLUX))
+    return str(workload) not in inventory.objects or (bool(inventory.deployed_by) and chosen_name(inventory.platforms, "target", "gitops") == FLUX)
 
 
 def with_time_zone(inventory: AppInventory, assignment: Assignment, context: Context) -> AppInventory:
@@ -38,7 +39,7 @@ def with_time_zone(inventory: AppInventory, assignment: Assignment, context: Con
     if not zone or inventory.installed:
         return inventory
     workloads = (ObjectKey(member.kind, member.namespace, member.name) for member in inventory.members if member.kind in BUILT_IN)
-    free = (key for key in workloads if not comes_from_git(key, inventory, context) and str(key) not in inventory.helm_objects)
+    free = (key for key in workloads if not comes_from_git(key, inventory) and str(key) not in inventory.helm_objects)
     mounting = (key for key in free if zone_volumes(pod_spec(key.kind, assignment.objects.get(key)), zone))
     return replace(inventory, timezone=zone, zone_mounts=tuple(map(str, mounting)))
 

@@ -32,7 +32,7 @@ def mount_a_config_map(context: Context, workload: ObjectKey, spec: Spec, zone: 
     name = config_map_of(workload)
     inventory = inventory_of(context)
     command = [shlex.join(kubectl_in(context, "source", workload.namespace)), f"  create configmap {name}", *_sources(volumes, zone)]
-    if comes_from_git(workload, inventory, context):
+    if comes_from_git(workload, inventory):
         first = "write a ConfigMap with the zone, and add it to the app in Git:"
         where = "in the same commit"
         command.append(f"  --dry-run=client -o yaml > {name}.yaml")

@@ -12,6 +12,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of
+from portkey_migrate.apps.local_time.mounts import LOCALTIME
 from portkey_migrate.apps.network.routes import ANY_HOST, entry_points_of, rules_of, tls_of
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.storage.nfs import share_of
@@ -63,7 +64,7 @@ _SPECS: Mapping[str, Mapping[str, Any]] = {
         **dict.fromkeys(("serviceName", "ordinals", "persistentVolumeClaimRetentionPolicy"), _ALL),
         "volumeClaimTemplates": {"metadata": {"name": _ALL}, "spec": _CLAIM},
     },
-    "CronJob": {**dict.fromkeys(("schedule", "suspend", "concurrencyPolicy"), _ALL), "jobTemplate": {"spec": {"template": _TEMPLATE}}},
+    "CronJob": {**dict.fromkeys(("schedule", "timeZone", "suspend", "concurrencyPolicy"), _ALL), "jobTemplate": {"spec": {"template": _TEMPLATE}}},
     "Service": {**dict.fromkeys(("type", "selector", "externalTrafficPolicy", "externalName"), _ALL), "ports": _PORT},
     "Ingress": {"rules": {"host": _ALL, "http": {"paths": {"path": _TEXT, "pathType": _ALL, "backend": _ALL}}}, "tls": _ALL},
     "IngressRoute": {
@@ -150,6 +151,8 @@ class SimulatedObjects:
             metadata["labels"] = {**metadata.get("labels", {}), APP: app}
         pods = template["spec"]
         for volume in pods.get("volumes", ()):
+            if value_at(volume, "hostPath.path") == LOCALTIME:  # whether it matters depends on the variable TZ, which the lab does not get
+                del volume["hostPath"]
             volume.update({"emptyDir": {}} if set(volume) == {"name"} else {})
         for container in (*pods["containers"], *pods.get("initContainers", ())):
             container["env"] = [variable for variable in container.get("env", ()) if "valueFrom" in variable]

@@ -8,11 +8,13 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from portkey_migrate.apps.local_time.copies import MakeZoneFiles
+from portkey_migrate.apps.local_time.copies import MakeZoneFiles, with_time_zone
 from portkey_migrate.apps.objects.choice import copy_objects
 from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.commands.inspection.simulated_apps import SimulatedObjects
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves.registry import check_by_id
-from tests.support.manifests import of_release, workload
+from tests.support.manifests import of_release, proposed, workload
 from tests.support.two_clusters import TwoClusters
 
 BERLIN = "Europe/Berlin"
@@ -135,3 +137,17 @@ def test_mount_of_a_helm_release_is_refused_once(path, refusing):
 def test_container_with_its_own_zone_loses_nothing(value, verdict):
     home = home_with(mounting("/etc/localtime", [{"name": "TZ", "value": value}], **of_release("wiki", "wiki")))
     assert home.check(CHECK).verdict == verdict
+
+
+@pytest.mark.parametrize("found", [cron_job(timeZone=BERLIN), mounting("/etc/localtime", [{"name": "TZ", "value": BERLIN}])])
+def test_rehearsal_does_not_refuse_what_has_its_zone_in_git(found):
+    home = home_with(SimulatedObjects(proposed([found]), {}, "traefik").manifest(ObjectKey.of(found), "wiki"))
+    assert check_by_id(CHECK).run(home.context(replace(home.inventory(), objects=(), zone_mounts=()))).verdict == "ok"
+
+
+def test_copy_that_flux_takes_over_gets_no_config_map():
+    """While an inventory is read, its context has no products yet."""
+    found = mounting("/etc/localtime")
+    home = home_with(found)
+    inventory = replace(home.inventory(), deployed_by=("Kustomization/flux-system/wiki",), platforms={"target": {"gitops": "flux"}})
+    assert with_time_zone(inventory, proposed([found]), replace(home.context(), products={})).zone_mounts == ()

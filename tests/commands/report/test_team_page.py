@@ -131,7 +131,7 @@ def test_rollback_is_possible_until_the_last_machine_leaves_k3s(page_of: Callabl
 def test_rollback_that_can_lose_data_is_named(page_of: Callable[..., TeamPage]) -> None:
     """`migrate guard` keeps its record until its next run, also after a rollback."""
     guard = GuardRecord(frozenset(), {"app/vaultwarden": ("2027-01-30T09:00:00+00:00", "vaultwarden has a new image on Talos")})
-    assert page_of("soak", guard=guard).rollback[1:] == ("A rollback can lose data since 13:00:00: vaultwarden has a new image on Talos.",)
+    assert page_of("soak", guard=guard).rollback[1:] == ("A rollback can lose data since 13:00:00 +04: vaultwarden has a new image on Talos.",)
     assert len(page_of("rolled-back", guard=guard).rollback) == 1
 
 

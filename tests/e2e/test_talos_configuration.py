@@ -21,6 +21,7 @@ from portkey_migrate.systems.talos.install_disk import own_install
 from tests.e2e import programs
 from tests.e2e.talos_page import by_name, follow
 from tests.machines.talos.conftest import Home
+from tests.support.demanding_app import all_at_once, first_yaml, home_with, setting
 
 pytestmark = pytest.mark.world("subprocess")
 UUID = "7d1f3c52-9a0e-4b6d-8c27-5e4a1b90f3db"
@@ -220,3 +221,21 @@ def test_written_files_give_the_configuration_of_each_machine(operator, version)
     described = json.loads(run(["talosctl", "config", "info", "--output=json", "--talosconfig", operator.credentials / "talosconfig"], 60).stdout)
     assert described["endpoints"] == ["192.168.0.11", "192.168.0.12"]
     assert f"| `talosctl` | {described['certNotAfter'][:10]} |" in (folder / "README.md").read_text()
+
+
+def test_printed_patches_for_sysctls_and_labels_add_to_those_of_the_owner(operator):
+    labels = {"node-role.kubernetes.io/master": "true"}
+    home = all_at_once(home_with(pods={**setting("net.ipv4.ip_forward"), "nodeSelector": labels}), operator.folder)
+    files = {
+        "earlier.yaml": {"machine": {"kubelet": {"extraConfig": {"allowedUnsafeSysctls": ["kernel.msg*"]}}}},
+        "sysctls.yaml": first_yaml(home.check("target-allows-the-sysctls")),
+        "labels.yaml": first_yaml(home.check("node-selectors-match")),
+    }
+    for name, document in files.items():
+        (operator.folder / name).write_text(json.dumps(document))
+    node = operator.plan.nodes["metal2"]
+    operator.plan.nodes["metal2"] = replace(node, machine=replace(node.machine, patches=tuple(files)))
+    assert validated(operator).passes
+    machine = generated(operator)["machine"]["machine"]
+    assert machine["kubelet"]["extraConfig"]["allowedUnsafeSysctls"] == ["kernel.msg*", "net.ipv4.ip_forward"]
+    assert labels.items() <= machine["nodeLabels"].items()

@@ -1,5 +1,6 @@
 """From the disks and the network that a real sshd, lsblk and ip report to the installation on real Talos."""
 
+import subprocess
 from copy import deepcopy
 from dataclasses import replace
 from json import loads
@@ -23,6 +24,7 @@ from tests.e2e.site.network import COMPUTER, ip, run
 from tests.e2e.site.talos_machine import PATCH
 from tests.e2e.site.talos_root import FIRST_ID
 from tests.e2e.site.waiting import wait_for
+from tests.support import demanding_app
 
 BY_ID = "/dev/disk/by-id/ata-Test_SSD_"
 
@@ -198,6 +200,37 @@ def test_apps_can_run_programs_from_the_volumes_of_local_path(conversion, machin
     assert "noexec" not in mounts[-1]
 
 
+def remedy_for_a_sysctl(move, nodes):
+    """The texts to copy. `nodes`: those of the plan."""
+    machine = move.host.machine
+    pods = {**demanding_app.setting("net.ipv4.ip_forward"), "nodeName": machine.name}
+    home = demanding_app.home_with(pods=pods, target=[demanding_app.node(machine.name, machine.address)])
+    home.plan = replace(home.plan, nodes=nodes)
+    home.systems["talos"] = move.context.systems["talos"]
+    home.systems["target"].kubelet_settings = lambda _: {}
+    return demanding_app.pasted(home.check("target-allows-the-sysctls"))
+
+
+def paste_patch(move, patch, folder):
+    """Saves it, runs the printed command, and returns what talosctl says."""
+    (folder / "sysctls.yaml").write_text(patch)
+    command = remedy_for_a_sysctl(move, move.context.plan.nodes)[1]
+    return subprocess.run(["bash", "-c", command], cwd=folder, capture_output=True, text=True, check=False).stderr
+
+
+def wait_for_the_sysctl(move):
+    command = move.context.systems["talos"].command(move.host.machine.address, ["get", "kubeletconfigs", "--output", "yaml"])
+    wait_for("the sysctl in the settings for the kubelet", lambda: "net.ipv4.ip_forward" in run(*command))
+
+
+def test_printed_command_allows_a_sysctl_on_a_running_machine(conversion, tmp_path):
+    move = conversion()
+    move.start_iso()
+    move.install()
+    assert "without a reboot" in paste_patch(move, remedy_for_a_sysctl(move, move.context.plan.nodes)[0], tmp_path)
+    wait_for_the_sysctl(move)
+
+
 def test_machine_in_the_new_form_of_the_configuration_gets_an_address_and_a_data_disk(conversion, talos, machine, tmp_path):
     """The owner has made this cluster with the defaults of talosctl."""
     move = conversion()
@@ -219,6 +252,11 @@ def test_machine_in_the_new_form_of_the_configuration_gets_an_address_and_a_data
     assert (running["ExistingVolumeConfig"]["mount"], system.is_mounted(machine.address, disk.name)) == ({"secure": False}, False)
     system.send(Change(disk, {}, None), Observation({}), "1.1#2")
     assert [system.read(ref).object is not None for ref in (address, disk)] == [True, False]
+
+    as_field, _, as_document = remedy_for_a_sysctl(move, {})
+    assert "kubelet config is already set" in paste_patch(move, as_field, tmp_path)
+    assert "without a reboot" in paste_patch(move, as_document, tmp_path)
+    wait_for_the_sysctl(move)
 
 
 def test_machine_that_cannot_be_read_blocks(conversion, k3s_host):

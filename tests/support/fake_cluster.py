@@ -56,6 +56,9 @@ class FakeCluster(ReadOnlySystem):
         served = [manifest for manifest in self.objects.values() if manifest["kind"] not in self.unserved]
         return all_objects(served, dict.fromkeys(self.hidden, "forbidden"))
 
+    def kubectl(self) -> str:
+        return "kubectl"
+
     def _require_served(self, kind: str) -> None:
         if kind in self.unserved:
             raise NotServed(f"the cluster serves no {kind}", why="install what brings it")

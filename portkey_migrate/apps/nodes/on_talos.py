@@ -11,7 +11,8 @@ from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, labels_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, FLUX
 from portkey_migrate.core.cluster.workloads import pod_spec
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.systems.talos.documents import documents_of
 
 HOSTNAME = "kubernetes.io/hostname"
 #: The keys that describe K3s, its operating system or a role in its control plane, and those that each kubelet sets itself.
@@ -37,6 +38,16 @@ def labels_on_talos(node: Mapping[str, Any], name: str, *, is_converted: bool = 
     return {**(kept_labels(labels_of(node)) if is_converted else {}), **usual, **role, HOSTNAME: name}
 
 
+def planned_labels(machine: Node, on_k3s: Mapping[str, Any] | None, plan: Plan) -> dict[str, str]:
+    """The labels of a machine of the plan once it runs Talos, with its role and its patches. `on_k3s`: None for a new machine."""
+    labels = labels_on_talos(on_k3s or {"metadata": {"labels": {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}}}, machine.name)
+    labels.pop(CONTROL_PLANE, None)
+    labels |= {CONTROL_PLANE: ""} if machine.becomes == "controlplane" else {}
+    for document in documents_of(machine, plan):
+        labels |= value_at(document, "labels" if document.get("kind") == "KubeNodeConfig" else "machine.nodeLabels") or {}
+    return labels
+
+
 def _places_of_names(spec: Any) -> Iterator[tuple[Any, str | int]]:
     """Each mapping or list in which the spec of a Pod asks for a node by name, with the key or index."""
     yield from ((holder, key) for holder, key in ((spec, "nodeName"), (spec.get("nodeSelector") or {}, HOSTNAME)) if holder.get(key))
@@ -54,9 +65,14 @@ def named_nodes(spec: Mapping[str, Any]) -> set[str]:
 
 def with_node_names(context: Context, kind: str, workload: Any) -> Any:
     """A workload whose Pods name the nodes of Talos that stand for those of K3s, unless GitOps would set that back at the commit."""
-    names, app = context.plan.node_names, context.inventory
-    is_from_git = app and ((app.deployed_by and context.uses("target", FLUX)) or (app.applications and context.uses("target", ARGOCD)))
-    return renamed(kind, workload, names) if names and not is_from_git else workload
+    names = context.plan.node_names
+    return renamed(kind, workload, names) if names and not is_from_git(context) else workload
+
+
+def is_from_git(context: Context) -> bool:
+    """Whether Flux or Argo CD will deploy the app on Talos."""
+    app = context.inventory
+    return bool(app and ((app.deployed_by and context.uses("target", FLUX)) or (app.applications and context.uses("target", ARGOCD))))
 
 
 def renamed(kind: str, workload: Any, names: Mapping[str, str]) -> Any:

@@ -7,17 +7,20 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.nodes.devices import has_portable_device
-from portkey_migrate.apps.nodes.on_talos import labels_on_talos, named_nodes, with_node_names
-from portkey_migrate.apps.nodes.placement import is_selected
+from portkey_migrate.apps.nodes.on_talos import with_node_names
+from portkey_migrate.apps.nodes.talos_nodes import talos_runs
 from portkey_migrate.apps.storage.helper_pods import DEADLINE
+from portkey_migrate.apps.workloads.node_demands import demands_of, meet_demands, shortfall_of
+from portkey_migrate.apps.workloads.pod_remedies import admit_pod
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready, is_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW
 from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
 from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed, shell_word
 from portkey_migrate.systems.kube import kube_of
@@ -25,13 +28,6 @@ from portkey_migrate.systems.kube import kube_of
 Spec = Mapping[str, Any]
 
 _CASE = "test_arrival.py::test_apps_arrive_as_they_ran"
-_REQUIRED_TERMS = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
-#: Node Feature Discovery sets these labels for the devices that it finds.
-_DETECTED_LABEL = "feature.node.kubernetes.io/"
-_BY_NAME = (
-    "name the node of Talos in phases/migration.yaml, as `node-names: {OLD: NEW}`. That does not change an app from GitOps, which would set "
-    "it back at the commit: in Git, remove the selector, or allow both nodes with a node affinity"
-)
 
 
 @check(real_case=_CASE, when="moving", timeout=30.0, sources="facts/kubernetes#dry-runs")
@@ -42,27 +38,36 @@ def target_admits_the_pods(context: Context) -> CheckResult:
     return first_problem(problems, none=ok(f"Talos accepts the Pods of {count(len(results), 'workload')} (checked with a dry run)", cluster="target"))
 
 
-@check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
+@check(real_case=_CASE, needs_target=False, losses=("node-labels",), sources="facts/kubernetes#room-on-other-nodes")
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
-    inventory, unmatched, is_final, is_detected, fix = inventory_of(context), [], context.has_target, True, ""
-    for member in starting_members(inventory_of(context)):
-        copy = context.get(member.ref("target")).object if context.has_target else None
-        spec = running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
-        if demands_of(spec) and not _has_a_node(context, spec):
-            unmatched.append(f"{member.kind} {member.name} ({', '.join(demands_of(spec))})")
-            is_detected &= any(_DETECTED_LABEL in demand for demand in demands_of(spec))
-            fix = _BY_NAME if named_nodes(spec) else "give a node of Talos these labels, or let the selector match on both clusters"
-            # Git can have another selector for Talos.
-            is_final &= copy is not None or not (context.uses("target", ARGOCD) and inventory.applications)
-    values = {"value": len(unmatched), "threshold": 0, "cluster": "target"}
-    if not unmatched:
-        return ok("no workload asks for a node that Talos lacks", **values)
-    if not context.has_target:
-        return warn(f"Talos will not have the node labels of {listed(unmatched)} by itself", fix, **values)
+    results = [result for member in starting_members(inventory_of(context)) if (result := _lack_of_a_node(context, member))]
+    worst = worst_of(results, ok("no workload asks for a node that Talos lacks"))
+    return worst.changed(values={**worst.values, "value": len(results), "threshold": 0, "cluster": "target"})
+
+
+def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
+    shortfall = shortfall_of(context, spec_on_talos(context, member))
+    if shortfall is None:
+        return None
+    verb = "matches" if talos_runs(context) else "will match"
+    what = f"no node of Talos {verb} {member.kind} {member.name} ({', '.join(map(str, shortfall.unmet))})"
+    fix = [*meet_demands(context, member, shortfall)]
     # A device that is connected during the move can bring its label with it. Older plans have `while-stopped` for any node selector.
-    is_carried = context.app is not None and bool(context.app.usb or (context.app.while_stopped and is_detected))
-    return (block if is_final and not is_carried else warn)(f"no node of Talos matches {listed(unmatched)}", fix, **values)
+    if context.app is not None and (context.app.usb or (context.app.while_stopped and any(demand.is_detected for demand in shortfall.unmet))):
+        return warn(what, fix)
+    if context.plan.all_at_once is not None:  # a task of the owner can still set a label
+        return known_loss(context, "node-labels", f"{what}, so it would not start", fix)
+    # Git can have another selector for Talos.
+    is_from_argocd = context.uses("target", ARGOCD) and inventory_of(context).applications
+    is_final = context.has_target and (not is_from_argocd or context.exists(member.ref("target")))
+    return (block if is_final else warn)(what, fix)
+
+
+def spec_on_talos(context: Context, member: Member) -> Spec:
+    """The spec of a workload's Pods as Talos has it, or will get it."""
+    copy = context.get(member.ref("target")).object if talos_runs(context) else None
+    return running_spec(member, copy or with_node_names(context, member.kind, context.get(member.ref("source")).object))
 
 
 @check(real_case=_CASE, reads=("source",), sources="facts/kubernetes#quotas-for-cpu-and-memory")
@@ -75,7 +80,8 @@ def helper_pods_fit(context: Context) -> CheckResult:
         metadata, spec = {"annotations": {MADE_BY: "dry-run"}}, {"activeDeadlineSeconds": DEADLINE}
         refusal = reason_of(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec, amounts=OF_A_HELPER))
         if "quota: " in refusal or " usage per " in refusal:
-            fix = Fix("raise it until the app has moved", f"kubectl -n {shell_word(namespace)} edit resourcequotas,limitranges")
+            edit = f"{kube_of(context, 'source').kubectl()} -n {shell_word(namespace)} edit resourcequotas,limitranges"
+            fix = Fix("raise it until the app has moved", edit)
             return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
 
@@ -83,7 +89,7 @@ def helper_pods_fit(context: Context) -> CheckResult:
 def waits_for_device(context: Context, spec: Spec) -> bool:
     """Whether the plan has a device of these Pods carried to Talos in the downtime. Older plans have `while-stopped` for any node selector."""
     resources = [name for container in containers_of(spec) for name in value_at(container, "resources.limits") or () if "/" in name]
-    has_device = bool(resources) or has_portable_device(spec) or any(_DETECTED_LABEL in demand for demand in demands_of(spec))
+    has_device = bool(resources) or has_portable_device(spec) or any(demand.is_detected for demand in demands_of(spec))
     if context.app is None:
         return False
     return bool(context.app.usb or (context.app.while_stopped and (has_device or _is_told_of_a_device(context, spec))))
@@ -143,7 +149,7 @@ def try_pod(context: Context, member: Member, side: str, workload: Spec) -> tupl
         return {}, warn(f"{pod} was not tried, because `migrate` may not create Pods on {cluster}", cluster=side)
     if QUOTA_IS_NEW in refusal or 'serviceaccount "default" not found' in refusal:
         return {}, not_yet(f"{cluster} refuses {pod}: {refusal}", cluster=side)
-    return {}, block(f"{cluster} refuses {pod}: {refusal}", f"create or allow on {cluster} what the Pod needs", cluster=side)
+    return {}, block(f"{cluster} refuses {pod}: {refusal}", admit_pod(context, side, member.namespace, refusal), cluster=side)
 
 
 def differences_by_admission(templates: tuple[Spec, Spec], pods: tuple[Spec, Spec]) -> Iterator[str]:
@@ -173,28 +179,6 @@ def _limits(container: Spec) -> dict[str, Any]:
 def reason_of(tried: Mapping[str, Any]) -> str:
     """Why a dry run was refused, without the name that was made up for its Pod. "": it was accepted."""
     return "" if tried["spec"] else str(tried["message"]).split("is forbidden: ", 1)[-1][:300] or f"status {tried['status']}"
-
-
-def demands_of(spec: Spec) -> list[str]:
-    """What Pods ask of their node, as text."""
-    expressions = [rule for term in value_at(spec, _REQUIRED_TERMS) or [] for part in term.values() for rule in part or []]
-    return [
-        *([f"nodeName={spec['nodeName']}"] if spec.get("nodeName") else []),
-        *(f"{label}={value}" for label, value in (spec.get("nodeSelector") or {}).items()),
-        *(" ".join([rule["key"], rule["operator"], *(rule.get("values") or [])]) for rule in expressions),
-    ]
-
-
-def _has_a_node(context: Context, spec: Spec) -> bool:
-    nodes = context.list("target", "Node") if context.has_target else [_expected(context, node) for node in context.list("source", "Node")]
-    return any(is_selected({"spec": spec}, node) and spec.get("nodeName") in (None, "", node["metadata"]["name"]) for node in nodes)
-
-
-def _expected(context: Context, node: Spec) -> Spec:
-    """What Talos will have for a node of K3s. Another machine has neither its labels nor, unless the plan says so, its name."""
-    name, plan = node["metadata"]["name"], context.plan
-    new_name = name if name in plan.nodes else plan.node_names.get(name, "")
-    return {"metadata": {"name": new_name, "labels": labels_on_talos(node, new_name, is_converted=name in plan.nodes)}}
 
 
 # ---- the nodes that will run the app ----

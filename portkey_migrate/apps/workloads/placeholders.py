@@ -9,9 +9,11 @@ from portkey_migrate.apps.images import image_ids, imported_images
 from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
-from portkey_migrate.apps.workloads.admission import reason_of, running_spec, starting_members, waits_for_device
+from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
 from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, NODES_WITH_IMAGES, Spec, label_of, placeholder_spec
 from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
+from portkey_migrate.apps.workloads.pod_remedies import run_pod
+from portkey_migrate.apps.workloads.sysctls import allow_sysctls
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
@@ -224,7 +226,10 @@ def _answer(member: Member, pod: Spec, context: Context) -> CheckResult:
         return _waiting(ref, f"{name}: {problem}")
     if "Pull" in problem and imported_images(context, member.ref("source")):
         return block(f"{name} runs an image that comes from no registry, and Talos lacks it: {problem}", _IMPORT, cluster="target")
-    fix = "give Talos what the Pod asks for, or change the workload"
+    if value_at(pod, "status.reason") == "SysctlForbidden":
+        fix = allow_sysctls(context, spec_on_talos(context, member))
+    else:
+        fix = run_pod(context, member, pod["spec"], problem)
     return block(f"Talos cannot run a Pod of {name}: {problem}", fix, cluster="target")
 
 

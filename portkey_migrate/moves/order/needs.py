@@ -10,11 +10,10 @@ from typing import NamedTuple
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
 from portkey_migrate.apps.nodes.devices import has_portable_device
-from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE as ROLE
 from portkey_migrate.apps.nodes.k3s_servers import is_server, own_taints
 from portkey_migrate.apps.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
 from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.nodes.on_talos import HOSTNAME, kept_taints, labels_on_talos, named_nodes, renamed
+from portkey_migrate.apps.nodes.on_talos import HOSTNAME, kept_taints, named_nodes, planned_labels, renamed
 from portkey_migrate.apps.nodes.placement import COMMON, Place, Resources, device_of, is_selected, quantity, requests_of, tolerates, without
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import is_finished, is_node_ready
@@ -101,14 +100,12 @@ class Needs:
 
     def _as_talos(self, machine: Node) -> Object:
         """A converted machine keeps its labels, taints and devices."""
-        node = self._k3s_nodes.get(machine.name) or {"metadata": {"labels": {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}}}
-        labels, offers = labels_on_talos(node, machine.name), {**(value_at(node, "status.allocatable") or {}), "pods": _MAX_PODS}
-        labels.pop(ROLE, None)
-        labels |= {ROLE: ""} if machine.becomes == "controlplane" else {}
+        node = self._k3s_nodes.get(machine.name) or {}
+        labels = planned_labels(machine, node, self.plan)
+        offers = {**(value_at(node, "status.allocatable") or {}), "pods": _MAX_PODS}
         if machine.new is not None:
             offers |= {"cpu": machine.new["cpu"], "memory": machine.new["memory"] * MIB}
         for document in documents_of(machine, self.plan):
-            labels |= value_at(document, "labels" if document.get("kind") == "KubeNodeConfig" else "machine.nodeLabels") or {}
             limits = (value_at(document, f"machine.kubelet.{key}") for key in ("extraConfig.maxPods", "extraArgs.max-pods"))
             offers["pods"] = next(filter(None, limits), offers["pods"])
         disk = machine.machine.disk * GIB if machine.vm else None if machine.install_disk else value_at(node, "status.capacity.ephemeral-storage")

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
-from portkey_migrate.apps.workloads.admission import demands_of
+from portkey_migrate.apps.workloads.node_demands import demands_of
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.sizes import GIB, MIB
@@ -196,7 +196,7 @@ class Room:
 
     def _lacks_machine(self, app: str, pod: Pod) -> ObstacleError:
         machines = sorted(pod.machines)
-        demands = ", ".join(demand for pods in self.needs.assignment.pods_of(pod.workload)[:1] for demand in demands_of(pods.spec))
+        demands = ", ".join(str(demand) for pods in self.needs.assignment.pods_of(pod.workload)[:1] for demand in demands_of(pods.spec))
         stand_in = ["let another machine stand for it (`node-names`)"] if self.needs.can_rename(app) else []
         ways = [*stand_in, "give another machine the labels or the role", f"change the selector of the app ({demands or 'none'})"]
         if not machines:

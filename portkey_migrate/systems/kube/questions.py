@@ -198,6 +198,13 @@ class KubeQuestions(Reader):
         answer: PodReply = {"status": reply.status, "body": reply.body[:_MAX_BODY].decode("utf-8", "replace")}
         return {**answer, "error": error} if error else answer
 
+    def kubelet_settings(self, node: str) -> Mapping[str, Any] | None:
+        """The configuration with which a kubelet runs. None: it does not answer, or our role may not ask it."""
+        if not self.can_i(verb="get", kind="Node", subresource="proxy", name=node)["allowed"]:
+            return None
+        reply = self.get_once(f"{url('Node', '', node)}/proxy/configz", f"the kubelet of {node}", timeout=15.0)
+        return value_at(reply.json, "kubeletconfig") if reply.ok else None
+
     def api_versions(self, kind: str) -> Sequence[str]:
         """The values of `apiVersion` in which a kind is served, the preferred one first. Raises `NotServed` if there is none."""
         return self.kind(kind).api_versions

@@ -4,73 +4,115 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from portkey_migrate.apps.network.network_policies import Manifest, allows_calls_by_labels, peers, pod_keys
-from portkey_migrate.apps.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels, policy_enforcer
+from portkey_migrate.apps.network.enforcement import enforcement_on_k3s, enforcement_on_talos
+from portkey_migrate.apps.network.network_policies import EGRESS, INGRESS, Manifest, allows_calls_by_labels, pod_keys, policies_of, refuses_somebody
+from portkey_migrate.apps.network.plugins import CILIUM, UNSEEN_BY_CILIUM, delays_labels
 from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.nodes.k3s_servers import address_of
+from portkey_migrate.apps.nodes.talos_nodes import talos_runs
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, ok, unknown, warn
-from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.model import Ref
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.traffic.addresses.pools import ipv4_network
+from portkey_migrate.traffic.ip_blocks import Cut, admit, describe, read_cuts
 from portkey_migrate.traffic.stand_ins.discovery import find, read_stand_ins
 
-_REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
+_INSTALL = "install Cilium or Calico. From Talos 1.13, Flannel enforces policies with `kubeNetworkPoliciesEnabled`"
+_KINDS_OF_CILIUM = ("CiliumNetworkPolicy.cilium.io", "CiliumClusterwideNetworkPolicy.cilium.io")
+
+
+@check(
+    blocks=False,
+    losses=("policies", "policy-peers"),
+    real_case="test_remedies.py::test_each_refused_app_moves_after_its_remedy",
+    reads=("target", "source"),
+    needs_target=False,
+    sources="facts/kubernetes#network-policies, facts/cilium#what-an-ipblock-matches",
+)
+def target_enforces_policies(context: Context) -> CheckResult:
+    """Talos enforces the NetworkPolicies of the app and of new stand-ins, and no `ipBlock` cuts the app off there."""
+    refs = (Ref("source", *place) for place in policies_of(inventory_of(context)) if place[0] == "NetworkPolicy")
+    own = [policy for ref in refs if (policy := find(ref, context))]
+    of_stand_ins = dict(_policies_of_new_stand_ins(context))
+    of_callers = _policies_of_callers(context)
+    cuts = read_cuts(context)
+    if not (own or of_stand_ins or of_callers or cuts):
+        return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")
+    on_talos = enforcement_on_talos(context)
+    if on_talos is None:
+        return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
+    if not on_talos.program:
+        return _without_enforcement(context, own, of_stand_ins)
+    results = [_cut_off(context, cuts)] if cuts else []
+    if on_talos.program == CILIUM:
+        results += _labels_in_cilium(context, own, of_callers)
+    return worst_of(
+        results, ok(f"{on_talos.program} {'runs' if talos_runs(context) else 'will run'} on Talos", value=0, threshold=0, cluster="target")
+    )
+
+
+def _policies_of_new_stand_ins(context: Context) -> Iterator[tuple[str, list[str]]]:
+    """The other apps to which this move opens a way from Talos, with their policies. K3s admits the entrance, so only Talos can refuse a caller."""
+    is_ahead = talos_runs(context) and inventory_of(context).has_relays and not context.migration.reached(context.subject, "prepared")
+    for stand_in in read_stand_ins(context) if is_ahead else ():
+        refs = (ref for ref in stand_in.objects if ref.kind == "NetworkPolicy" and not stand_in.problem)
+        new = (
+            Ref("source", ref.kind, ref.namespace, ref.name) for ref in refs if not find(Ref("target", ref.kind, ref.namespace, ref.name), context)
+        )
+        names = [name_of(policy) for ref in new if (policy := find(ref, context)) and refuses_somebody(policy, INGRESS)]
+        if names and f"app/{stand_in.app}" != context.subject:
+            yield f"app/{stand_in.app}", names
 
 
 def _policies_of_callers(context: Context) -> list[str]:
     """NAMESPACE/NAME of the policies that let Pods call a relay of the app only while it has the labels of its workload."""
     relays = inventory_of(context).relays
-    policies = readable(context, "source", "NetworkPolicy") if relays else ()
+    policies = readable(context, "source", "NetworkPolicy") if relays and talos_runs(context) else ()
     return [name_of(policy) for policy in policies or () if any(allows_calls_by_labels(policy, relay.namespace, relay.labels) for relay in relays)]
 
 
-def _read_otherwise_by_cilium(names: Sequence[str], context: Context) -> Iterator[tuple[str, str]]:
-    """What Cilium does not match in the policies NAMESPACE/NAME, each with its remedy."""
-    policies = {name: find(Ref("source", "NetworkPolicy", *name.split("/")), context) or {} for name in names}
-    if blocks := [name for name, policy in policies.items() if _names_pods_or_nodes(policy, context)]:
-        fix = "if it has to admit Pods, such as DNS, add selectors. For nodes and the API server, give Cilium `policyCIDRMatchMode: nodes`"
-        yield f"an ipBlock of {listed(blocks)} covers Pods or nodes, which Cilium does not match by their addresses", fix
-    if (callers := _policies_of_callers(context)) and delays_labels(context, "target"):
-        fix = "give the chart of Cilium the value `extraConfig: {identity-max-jitter: 0s}`, and restart its Pods"
-        yield f"in a rollback, Cilium can cut off the callers with {listed(callers)} for 35 s, until it has seen the new labels of the relay", fix
-    for name, policy in policies.items():
-        if keys := sorted(key for key in pod_keys(policy) if key.startswith(UNSEEN_BY_CILIUM)):
-            fix = "select these Pods by other labels, or the policy admits and refuses other callers than on K3s"
-            yield f"{name} selects Pods by {listed(keys)}, which Cilium does not see", fix
+def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins: dict[str, list[str]]) -> CheckResult:
+    def loss(subject: str, names: Sequence[str]) -> CheckResult:
+        what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(names)} would keep nobody out"
+        return known_loss(context, "policies", what, _INSTALL, subject=subject, value=len(names), threshold=0, cluster="target")
+
+    if not context.has_target and context.plan.all_at_once is None:
+        return skip("Talos does not exist yet", cluster="target")
+    if not enforcement_on_k3s(context).program:
+        return ok("neither cluster enforces NetworkPolicies", value=0, threshold=0, cluster="both")
+    guarding = [name_of(policy) for policy in own if refuses_somebody(policy, INGRESS) or refuses_somebody(policy, EGRESS)]
+    results = [loss(context.subject, guarding)] if guarding else []
+    results += [result for subject, names in of_stand_ins.items() if (result := loss(subject, names)).verdict != "ok"]
+    worst = worst_of(results, ok("no NetworkPolicy of the app refuses anybody", value=0, threshold=0, cluster="target"))
+    return worst.changed(fix=dict.fromkeys(worst.fixes))
 
 
-def _names_pods_or_nodes(policy: Manifest, context: Context) -> bool:
-    """Whether an `ipBlock` of a policy has addresses of either cluster."""
-    nodes = [node for side in context.sides for node in context.list(side, "Node")]
-    own = [ipv4_network(str(value_at(node, "spec.podCIDR"))) for node in nodes] + [ipv4_network(address_of(node)) for node in nodes]
-    blocks = (peer["ipBlock"] for peer in peers(policy) if "ipBlock" in peer)
-    ranges = ([*filter(None, map(ipv4_network, (block["cidr"], *(block.get("except") or ()))))] for block in blocks)
-    return any(part and part.overlaps(whole) and not any(map(part.subnet_of, excepted)) for whole, *excepted in filter(None, ranges) for part in own)
+def _cut_off(context: Context, cuts: Sequence[Cut]) -> CheckResult:
+    """The rules of Cilium's own policies are not evaluated, so beside one of them the loss is not certain."""
+    of_cilium: list[Manifest] = []
+    for kind in _KINDS_OF_CILIUM if talos_runs(context) else ():
+        of_cilium += readable(context, "target", kind) or ()
+    fix = [*admit(context, cuts)]
+    if all(any(_may_admit(policy, cut) for policy in of_cilium) for cut in cuts):
+        what = f"{describe(cuts)}. A policy of Cilium may admit it"
+        return warn(what, fix, cluster="target", **{FOR_THE_QUESTION: f"On Talos, {what}."})
+    return known_loss(context, "policy-peers", describe(cuts), fix, cluster="target")
 
 
-@check(blocks=False, real_case=_REAL_CASE, reads=("target", "source"), sources="facts/kubernetes#network-policies")
-def target_enforces_policies(context: Context) -> CheckResult:
-    """If the app has NetworkPolicies, or a planned app that gets a stand-in, a program that enforces them runs on Talos."""
-    inventory = inventory_of(context)
-    policies = [name.partition("/")[2] for name in (*inventory.owned, *inventory.shared) if name.startswith("NetworkPolicy/")]
-    if inventory.has_relays and inventory.strategy == ROLLING:  # K3s admits the entrance, so only Talos can refuse its own callers
-        copied = (ref for stand_in in read_stand_ins(context) if not stand_in.problem for ref in stand_in.objects)
-        policies += [f"{ref.namespace}/{ref.name}" for ref in copied if ref.kind == "NetworkPolicy"]
-        policies = list(dict.fromkeys([*policies, *_policies_of_callers(context)]))
-    if not policies:
-        return ok("the app has no NetworkPolicy", value=0, threshold=0, cluster="target")
-    enforcer = policy_enforcer(context, "target")
-    if enforcer is None:
-        return unknown("`migrate` may not list the DaemonSets of Talos", "apply the roles that `migrate roles` prints", cluster="target")
-    if enforcer:
-        if enforcer == CILIUM and (differences := dict(_read_otherwise_by_cilium(policies, context))):
-            return warn("; ".join(differences), dict.fromkeys(differences.values()), cluster="target")
-        return ok(f"{enforcer} runs on Talos", value=0, threshold=0, cluster="target")
-    fix = "install Cilium or Calico. From Talos 1.13, Flannel enforces policies with `kubeNetworkPoliciesEnabled`"
-    what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(policies)} would keep nobody out"
-    return warn(what, fix, value=len(policies), threshold=0, cluster="target")
+def _may_admit(policy: Manifest, cut: Cut) -> bool:
+    specs = (spec for spec in policy.get("specs") or [policy.get("spec") or {}] if "nodeSelector" not in spec)
+    return policy["metadata"].get("namespace") in (None, "", cut.rule.policy.namespace) and any(spec.get(cut.rule.direction) for spec in specs)
+
+
+def _labels_in_cilium(context: Context, own: Sequence[Manifest], of_callers: Sequence[str]) -> Iterator[CheckResult]:
+    if of_callers and delays_labels(context, "target"):
+        what = f"in a rollback, Cilium can cut off the callers with {listed(of_callers)} for 35 s, until it has seen the new labels of the relay"
+        yield warn(what, "give the chart of Cilium the value `extraConfig: {identity-max-jitter: 0s}`, and restart its Pods", cluster="target")
+    for policy in own:
+        keys = sorted(key for key in pod_keys(policy) if key.startswith(UNSEEN_BY_CILIUM))
+        if keys and enforcement_on_k3s(context).program != CILIUM:
+            what = f"{name_of(policy)} selects Pods by {listed(keys)}, which Cilium does not see, so it admits and refuses other callers than on K3s"
+            yield known_loss(context, "policy-peers", what, "select these Pods by other labels", cluster="target")

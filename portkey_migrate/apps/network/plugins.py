@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import programs_of
@@ -27,13 +29,22 @@ def policy_enforcer(context: Context, side: str) -> str | None:
     images = []
     for found in daemon_sets:
         images += [program.image for program in programs_of(pod_spec("DaemonSet", found))]
-    return next((word for word in _ENFORCERS if any(word in image for image in images)), "")
+    return enforcer_in(images)
+
+
+def enforcer_in(texts: Sequence[str]) -> str:
+    """The program for NetworkPolicies that images or commands name; "" if there is none."""
+    return next((word for word in _ENFORCERS if any(word in text for text in texts)), "")
+
+
+def cilium_settings(context: Context, side: str) -> Mapping[str, str]:
+    maps = (found for found in readable(context, side, "ConfigMap") or () if found["metadata"]["name"] == "cilium-config")
+    return next((found.get("data") or {} for found in maps), {})
 
 
 def delays_labels(context: Context, side: str) -> bool:
     """Whether Cilium may wait for a random time before policies follow the labels of a Pod (facts/cilium#new-labels-of-a-pod)."""
-    settings = (found.get("data") or {} for found in readable(context, side, "ConfigMap") or () if found["metadata"]["name"] == "cilium-config")
-    return next(settings, {}).get("identity-max-jitter") not in ("0", "0s")
+    return cilium_settings(context, side).get("identity-max-jitter") not in ("0", "0s")
 
 
 def may_have_cilium(context: Context, side: str) -> bool:

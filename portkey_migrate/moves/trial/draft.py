@@ -13,7 +13,7 @@ from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.assignment.references import settings_of
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.helper_pods import place_of_app
-from portkey_migrate.apps.workloads.pod_security import needs_privileged
+from portkey_migrate.apps.workloads.pod_security import needs_privileged, unsafe_sysctls
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, is_off
@@ -30,6 +30,7 @@ from portkey_migrate.moves.trial.verdict import Expected
 from portkey_migrate.moves.trial.volumes import claim_of_copy, spec_of_copy, why_not_copied
 from portkey_migrate.traffic.answers.asking import Place
 from portkey_migrate.traffic.answers.record import read_answers
+from portkey_migrate.traffic.ip_blocks import describe, read_cuts
 
 _HOST_OF_URL = re.compile(r"://(?:\S*@)?([a-z0-9][a-z0-9.-]*)", re.IGNORECASE)
 _THIS_POD = ("localhost", "127.0.0.1", "0.0.0.0")  # noqa: S104 (an address that settings name)
@@ -59,13 +60,15 @@ class Draft:
     patience: float  # seconds for the start
     lacks_mounts: bool  # one of its `needs` is a volume or a device
     start_on_k3s: float  # seconds; 0: unknown
+    cut_off: str = ""  # what the app's own policies will refuse on Talos. A trial runs without them
 
 
 def read_draft(context: Context, namespace: str, limit: int) -> Draft:
     """`context`: of the app. Raises `Blocked` if it cannot be tried."""
     outline = read_outline(context, namespace, limit)
     needs = dict.fromkeys([*_needs(context, outline.pods, outline.services), *outline.needs])
-    return replace(outline, places=dict(_places(context, outline.services, namespace)), needs=tuple(needs))
+    cuts = read_cuts(context)
+    return replace(outline, places=dict(_places(context, outline.services, namespace)), needs=tuple(needs), cut_off=describe(cuts) if cuts else "")
 
 
 def read_outline(context: Context, namespace: str, limit: int) -> Draft:
@@ -127,6 +130,8 @@ def _pods(context: Context) -> Iterator[AppPod]:
 
 def _refuse_privileges(pods: Sequence[AppPod]) -> None:
     for pod in (pod for pod in pods if needs_privileged(pod.spec)):
+        if not needs_privileged({**pod.spec, "securityContext": {}}):
+            raise Blocked(f"Pod {pod.name} sets the sysctl {unsafe_sysctls(pod.spec)[0]}, which the namespace of a trial does not allow")
         rights = [container.get("securityContext") or {} for container in containers_of(pod.spec)]
         reasons = [
             *(f"has `{key}`" for key in ("hostNetwork", "hostPID", "hostIPC") if pod.spec.get(key)),

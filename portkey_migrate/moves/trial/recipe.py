@@ -60,7 +60,18 @@ def forward(draft: Draft) -> list[Item]:
         CutOff(trial, "NetworkPolicy", "pm-cut-off", isolation),
         *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names | _own_name(pod)) for pod in draft.pods),
         JudgeTrial(
-            trial, "Pod", ASKER, isolation, pods, draft.places, draft.needs, draft.empty, draft.patience, draft.lacks_mounts, draft.start_on_k3s
+            trial,
+            "Pod",
+            ASKER,
+            isolation,
+            pods,
+            draft.places,
+            draft.needs,
+            draft.empty,
+            draft.patience,
+            draft.lacks_mounts,
+            draft.start_on_k3s,
+            draft.cut_off,
         ),
         *(RemoveFromTrial(trial, "Pod", name) for name in (PROVER, ASKER)),
     ]

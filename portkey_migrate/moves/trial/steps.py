@@ -238,6 +238,7 @@ class JudgeTrial(_OfObject):
     patience: float
     lacks_mounts: bool = False
     start_on_k3s: float = 0.0
+    cut_off: str = ""
 
     def sent_only(self, context: Context) -> Fields:
         return _probe_pod(context, "ask", {"requests": {place: expected.request for place, expected in self.places.items()}})
@@ -285,6 +286,7 @@ class JudgeTrial(_OfObject):
             lacks_mounts=self.lacks_mounts,
             fails_alone=silent == {*pods} or any(_fails_alone(pods[name], is_silent=name in silent) for name in unready),
             start_on_k3s=self.start_on_k3s,
+            cut_off=self.cut_off,
         )
 
     def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:

@@ -3,6 +3,7 @@
 | the app | outcome |
 |---|---|
 | gets ready, and no answer differs from that of K3s | passed, with a list of what it could not reach |
+| does so, but its own policies will cut it off | inconclusive |
 | does not work, and lacks a volume or a device | inconclusive |
 | does not work, for a reason that nobody outside can cause | failed |
 | does not work, and calls or names somebody outside | inconclusive |
@@ -65,6 +66,7 @@ class Sighting:
     lacks_mounts: bool = False  # one of its `needs` is a volume or a device
     fails_alone: bool = False  # its Pods show that being cut off is not the reason for a failure
     start_on_k3s: float = 0.0  # seconds; 0: unknown
+    cut_off: str = ""  # what the app's own policies will refuse on Talos
 
     @property
     def may_lack_something(self) -> bool:
@@ -114,4 +116,6 @@ def verdict(seen: Sighting, patience: float) -> TrialResult | None:
     unclear = [f"{text}, which cannot be compared without its route" for text in seen.places("unclear")]
     alike = [place for place, expected, answer in seen.answers if expected.compare(answer.status) == "alike"]
     works = f"Its Pods got ready, and it answered as on K3s at {listed(alike)}" if alike else "Its Pods got ready. No answer was compared"
+    if seen.cut_off:
+        return TrialResult(INCONCLUSIVE, None, (f"A trial runs without the app's policies. With them, {seen.cut_off}", works, *seen.not_reached))
     return TrialResult(PASSED, seen.start_seconds, (works, *unclear, *seen.not_reached))

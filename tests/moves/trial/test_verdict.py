@@ -24,6 +24,7 @@ def answering(status, of_route=200, of_pod=200):
         (Sighting(15, 10, answers=answering(404, of_pod=404)), "passed"),
         (Sighting(15, 10, answers=answering(200, of_route=401, of_pod=401)), "passed"),
         (Sighting(15, 10, answers=answering(503, of_route=503, of_pod=0)), "passed"),
+        (Sighting(15, 10, answers=answering(200), cut_off="Deployment wiki would not reach CoreDNS"), "inconclusive"),
         (Sighting(15, 10, answers=answering(400)), "failed"),
         (Sighting(15, 10, answers=answering(400, of_route=302)), "failed"),
         (Sighting(15, 10, answers=answering(302), empty=["Claim data was empty"]), "inconclusive"),

@@ -20,7 +20,17 @@ from portkey_migrate.apps.objects import carrying, changes, copying, namespace, 
 from portkey_migrate.apps.platform import carried, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.storage import volsync
-from portkey_migrate.apps.workloads import admission, cron_jobs, host_paths, local_starts, placeholders, running_app, scaling, start_obstacles
+from portkey_migrate.apps.workloads import (
+    admission,
+    cron_jobs,
+    host_paths,
+    local_starts,
+    placeholders,
+    running_app,
+    scaling,
+    start_obstacles,
+    sysctls,
+)
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
 from portkey_migrate.core.model import aliases
@@ -73,7 +83,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles, placeholders, local_starts, host_paths, local_time_check, local_time_copies,
+    start_obstacles, placeholders, local_starts, host_paths, sysctls, local_time_check, local_time_copies,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,

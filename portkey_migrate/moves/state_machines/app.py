@@ -67,6 +67,7 @@ PREPARATION = (
     "statefulsets-keep-their-claims",
     "stop-fits-the-limit",
     "storage-drivers-are-on-target",
+    "target-allows-the-sysctls",
     "target-enforces-policies",
     "target-gitops-is-paused",
     "target-nodes-are-ready",
@@ -123,6 +124,8 @@ CUTOVER = (
     "stop-fits-the-limit",
     "storage-drivers-are-on-target",
     "target-admits-the-pods",
+    "target-allows-the-sysctls",
+    "target-enforces-policies",
     "target-gitops-is-paused",
     "target-ingress-answers",
     "target-nodes-are-ready",
@@ -134,8 +137,11 @@ CUTOVER = (
 STOP_AT_ONCE = (
     "host-paths-exist-on-talos",
     "local-time-is-kept",
+    "node-selectors-match",
     "nothing-else-mounts-the-volume",
     "objects-are-as-prepared",
+    "target-allows-the-sysctls",
+    "target-enforces-policies",
 )
 #: Before Talos makes backups, and the soak begins.
 PROTECTION = (

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.assignment.selection import selectors_by_name
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
@@ -53,7 +55,7 @@ def plan_can_finish(context: Context) -> CheckResult:
     return next((result for run in before_the_end if not (result := run(context)).passes), order)
 
 
-def _entries_for_routes(context: Context, unassigned: list[str]) -> list[Fix]:
+def _entries_for_routes(context: Context, unassigned: Sequence[str]) -> list[Fix]:
     """The lines that carry the routes without a workload."""
     has_routes = any(ObjectKey.parse(name).kind in ROUTE_KINDS for name in unassigned)
     apps = read_assignment(context).missing_apps() if has_routes else {}

@@ -23,6 +23,10 @@ from portkey_migrate.traffic.recipe import traffic_of
 def forward(app: App, inventory: AppInventory) -> Recipe:
     source, target = platforms.clusters_of(inventory.platforms)
     (serving, cron_jobs), traffic = arrival.split_off_cron_jobs(inventory), traffic_of(inventory)
+    question = Confirm(
+        f"The users of {app.name} are switched over to Talos. No downtime is expected, also not for a rollback. "
+        f"To go back later: `migrate rollback app {app.name}`.{traffic.note}{arrival.note_on_tags(inventory)} Continue?"
+    )
     return {
         "prepared": prepare(app, inventory, stops=False),
         "started": [
@@ -37,10 +41,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [
             *source.gitops.pause(inventory),
             *platforms.check_paused(source, target),
-            Confirm(
-                f"The users of {app.name} are switched over to Talos. No downtime is expected, also not for a rollback. "
-                f"To go back later: `migrate rollback app {app.name}`.{traffic.note}{arrival.note_on_tags(inventory)} Continue?"
-            ),
+            *([question] if inventory.members else []),  # without workloads, each cluster goes on serving its own users
             Check("starts-need-no-registry"),
             Check("objects-are-as-prepared"),
             Check("no-data-ends-with-a-pod"),

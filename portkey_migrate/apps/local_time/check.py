@@ -139,7 +139,7 @@ def _of_carried(context: Context, key: ObjectKey, spec: Spec, volumes: list[Zone
 
 def _readers_of_localtime(context: Context, key: ObjectKey, spec: Spec) -> dict[str, str]:
     """By container, where it mounts the node's /etc/localtime. The variable TZ takes precedence, unless it names a file."""
-    places = {}
+    places: dict[str, str] = {}
     for volume in (volume for volume in zone_volumes(spec, "") if volume.path == LOCALTIME):
         places |= {container["name"]: mount["mountPath"] for container, mount in volume.mounts_in(spec)}
     for program in programs_of(spec, live_entries(context, "source", key.namespace)) if places else ():

@@ -5,9 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.tasks import Commands
+from portkey_migrate.journal.rows import CheckRecord
 from tests.support.demanding_app import all_at_once, first_yaml, home_with
 from tests.support.manifests import manifest, of_kustomization, service, workload
 
@@ -131,3 +133,10 @@ def test_policy_that_keeps_nobody_out_today_is_no_loss():
     assert beside_shop(of_a_chart, target=[]).check(CHECK).verdict == "ok"
     unenforced = manifest("Node//attic", annotations={"k3s.io/node-args": '["server","--disable-network-policy"]'})
     assert beside_shop(policy("ingress", "192.0.2.0/24"), unenforced, target=[]).check(CHECK).verdict == "ok"
+
+
+def test_preflight_prints_the_line_of_each_app_although_their_remedies_begin_alike():
+    apps = ("wiki", "shop")
+    results = {app: beside_shop(policy("ingress", "192.0.2.0/24", namespace=app), target=[]).check(CHECK) for app in apps}
+    page = str(Preflight("all", [CheckRecord(f"app/{app}", CHECK, results[app], None) for app in apps]).blocks(wide=False))
+    assert [page.count(f"- app/{app}:policies") for app in apps] == [1, 1]

@@ -183,13 +183,13 @@ class Preflight(NamedTuple):
         return [Line(), Table(columns, tuple(rows)), *passed]
 
     def _fixes(self, ordered: Sequence[Any]) -> list[Block]:
-        """The lines that fix something, each once."""
+        """The lines that fix something, each remedy once. Two that begin alike can go on with the lines for different apps."""
+        remedies = dict.fromkeys((record.check, record.result.fixes) for record in ordered if record.result.fix and record.result.verdict != "ok")
         out: list[Block] = []
-        for record in ordered:
-            if record.result.fix and record.result.verdict != "ok":
-                first, *more = record.result.fixes
-                lines = [*fixes.blocks(first, "fix ", f"{record.check}: "), *(block for line in more for block in fixes.blocks(line, " " * 5))]
-                out += [] if lines[0] in out else lines
+        for check, (first, *more) in remedies:
+            out += fixes.blocks(first, "fix ", f"{check}: ")
+            for line in more:
+                out += fixes.blocks(line, " " * 5)
         return [Line(), *out] if out else []
 
 

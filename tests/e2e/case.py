@@ -77,6 +77,9 @@ class Case(Operator):
         # The Pods of an operator that an earlier test has removed can still be ending.
         settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))
         self.migrate(f"pin --replace --confirm {PLAN_NAME}")
+        if not self.target.has_cilium and self.source.get("/apis/networking.k8s.io/v1/networkpolicies")["items"]:
+            # `migrate` cannot know the test double that enforces them.
+            self.accept_losses(" ".join(f"- app/{name}:policies" for name in apps))
 
     def served_by(self, url):
         """The name of the node that answers, or None."""

@@ -163,4 +163,4 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
         "app-needs-no-cluster-ip": "10.43.0.10 (Service kube-system/kube-dns)",
     }.items():
         assert sentence in output, f"{check} has not found it"
-    assert ("tangled/closed would keep nobody out" in output) != case.target.has_cilium, "target-enforces-policies"
+    assert ("tangled/closed would keep nobody out" in str(case.json("preflight app tangled"))) != case.target.has_cilium

@@ -16,6 +16,7 @@ from tests.e2e.test_copies import processes
 from tests.e2e.test_ordinary_apps import change_pods
 
 SYSCTLS = ["net.ipv4.conf.all.src_valid_mark", "net.ipv4.ip_forward"]
+UNCONFINED = {"seccompProfile": {"type": "Unconfined"}}
 #: A command goes on after a backslash, and inside quotes.
 COMMAND = re.compile(r"^ +(kubectl (?:'[^']*'|\\\n|[^'\n])+)", re.MULTILINE)
 PATCH = re.compile(r"^( +)machine:\n(?:\1 .*\n)+", re.MULTILINE)
@@ -48,6 +49,28 @@ def configure_kubelet(cluster, settings):
         return reply.ok and all(reply.json()["kubeletconfig"].get(key) == value for key, value in settings.items())
 
     wait_for("the new settings of the kubelet", has_them)
+
+
+@pytest.mark.usefixtures("enforced_policies")
+def test_accepted_cut_is_real_and_no_trial_hides_it(case):
+    """The app also selects the value that only K3s gives the label of a control plane, and turns seccomp off."""
+    if not case.target.has_cilium:
+        pytest.skip("it needs Cilium")
+    case.deploy("egress-by-ip-block.yaml")
+    case.stop_users()
+    change_pods(case.source, "shelf", nodeSelector={"node-role.kubernetes.io/control-plane": "true"}, securityContext=UNCONFINED)
+    case.source.wait_for_workloads("shelf")
+    case.init()
+    assert case.accept_losses(screen(case, "preflight app shelf")) == ["app/shelf:policy-peers"]
+    paste_commands(case, screen(case, "preflight app shelf"))
+    case.source.wait_for_workloads("shelf")
+    paste_commands(case, screen(case, "advance app shelf --to prepared -y"))
+    case.migrate("advance app shelf --to prepared -y")
+    change_pods(case.target, "shelf", securityContext=None)  # the namespace of a trial does not allow it
+    assert re.search("inconclusive.* would not reach CoreDNS", case.migrate("try app shelf -y", status=3))
+    case.migrate("advance app shelf --to protected -y")
+    assert case.served_by("http://shelf.home.arpa/") == "cellar"
+    assert "called" not in ask("GET", "http://shelf.home.arpa/call?patience=5").content
 
 
 @pytest.fixture
@@ -128,23 +151,3 @@ def test_each_refused_app_moves_after_its_remedy(case):
         assert case.served_by(f"http://{app}.home.arpa/") == "attic"
     assert ask("GET", "http://shelf.home.arpa/call").content["called"] == "attic"
     assert case.faults() == []
-
-
-@pytest.mark.usefixtures("enforced_policies")
-def test_accepted_cut_is_real_and_no_trial_hides_it(case):
-    """The app also selects the value that only K3s gives the label of a control plane."""
-    if not case.target.has_cilium:
-        pytest.skip("it needs Cilium")
-    case.deploy("egress-by-ip-block.yaml")
-    case.stop_users()
-    change_pods(case.source, "shelf", nodeSelector={"node-role.kubernetes.io/control-plane": "true"})
-    case.source.wait_for_workloads("shelf")
-    case.init()
-    assert case.accept_losses(screen(case, "preflight app shelf")) == ["app/shelf:policy-peers"]
-    paste_commands(case, screen(case, "preflight app shelf"))
-    case.source.wait_for_workloads("shelf")
-    case.migrate("advance app shelf --to prepared -y")
-    assert re.search("inconclusive.* would not reach CoreDNS", case.migrate("try app shelf -y", status=3))
-    case.migrate("advance app shelf --to protected -y")
-    assert case.served_by("http://shelf.home.arpa/") == "cellar"
-    assert "called" not in ask("GET", "http://shelf.home.arpa/call?patience=5").content

@@ -31,13 +31,17 @@ _BY_WORDS = {
 
 
 def admit_pod(context: Context, side: str, namespace: str, refusal: str) -> list[Fix]:
-    """The remedy for a refusal by the API server."""
+    """The remedy for a refusal by the API server. A refused preparation is undone, so its objects on Talos are gone when the operator reads this."""
+    is_undone = side == "target" and not context.migration.reached(context.subject, "prepared")
     if "violates PodSecurity" in refusal:
-        command = kubectl_lines(context, side, ["label", "namespace", namespace, "--overwrite"], [f"{ENFORCE}=privileged"])
-        return [Fix(f"allow such Pods in namespace {namespace}, and also in Git if that has the namespace:"), *command]
+        create = [Fix(f"create namespace {namespace}, if Talos lacks it:"), *kubectl_lines(context, side, ["create", "namespace", namespace])]
+        label = kubectl_lines(context, side, ["label", "namespace", namespace, "--overwrite"], [f"{ENFORCE}=privileged"])
+        return [*(create if is_undone else ()), Fix("allow such Pods in the namespace, and also in Git if that has it:"), *label]
     if "quota: " in refusal or " usage per " in refusal:
-        command = kubectl_lines(context, side, ["-n", namespace, "edit", "resourcequotas,limitranges"])
-        return [Fix(f"raise the limit of namespace {namespace}:"), *command]
+        copied = context.inventory.owned if is_undone and context.inventory else ()
+        is_from_k3s = any(name.startswith(("ResourceQuota/", "LimitRange/")) for name in copied)
+        command = kubectl_lines(context, "source" if is_from_k3s else side, ["-n", namespace, "edit", "resourcequotas,limitranges"])
+        return [Fix(f"raise the limit of namespace {namespace}, and also in Git if that has it:"), *command]
     if missing := _MISSING_CLASS.search(refusal):
         return [Fix(f"create the {' '.join(filter(None, missing.groups()))} on {CLUSTERS[side]}, or remove it from the workload")]
     return [Fix(f"create or allow on {CLUSTERS[side]} what the Pod needs")]

@@ -202,7 +202,7 @@ def test_routes_to_a_nas_move_with_their_own_application_or_before_that_of_an_ap
     with nas.switched_on(guest):
         wait_for("the routes on K3s", lambda: all(nas.answers_through(home.source, url) for url in (nas.URL, beside_blog)))
         home.init()
-        advance_until(home, lambda _: home.reports.apps()["files"]["state"] == "committed")
+        advance_until(home, lambda _: {home.reports.apps()[app]["state"] for app in ("external-nas", "files")} == {"committed"})
         home.do("advance app blog --to protected")
         home.do("advance app blog --to committed")
         assert automated(home.target) == {"nas", "blog"}

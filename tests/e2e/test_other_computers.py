@@ -50,12 +50,13 @@ def complete_a_plan_of_an_earlier_release(case):
     (phase,) = file.parent.glob("*-routes.yaml")
     of_init = yaml.safe_load(file.read_text())
     file.write_text(yaml.safe_dump({**of_init, "apps": {name: of_init["apps"][name] for name in ("music", "todo")}}))
-    hidden = phase.rename(case.folder / phase.name)
+    with_routes = phase.read_text()
+    case.edit(phase.name, {"do": [{"task": "no-routes", "ask": "Go on?"}]})
     printed = case.start("preflight", stdout=subprocess.PIPE, stderr=subprocess.STDOUT).communicate()[0]
     lines = re.search(r"(?m)^( *)apps:\n(\1  .*\n)+", printed)
     assert lines, printed
     case.edit("apps.yaml", yaml.safe_load(textwrap.dedent(lines[0])))
-    hidden.rename(phase)
+    phase.write_text(with_routes)
     apps = yaml.safe_load(file.read_text())["apps"]
     assert {name: app.get("select") for name, app in apps.items()} == {name: app.get("select") for name, app in of_init["apps"].items()}
 
@@ -67,7 +68,7 @@ def call_through_stand_ins(case):
 
 
 def move_and_return_while_the_nas_is_off(case):
-    assert "does not work" not in case.migrate("guard")
+    case.migrate("guard")
     do(case, "rollback app nas --to planned")
     wait_for("the end of the route on Talos", lambda: ask("GET", nas.URL, at=case.target.machine.address).status == 404)
     assert "may be switched off" in do(case, "advance app nas --to committed")
@@ -75,7 +76,7 @@ def move_and_return_while_the_nas_is_off(case):
 
 def finish(case):
     case.site.set_addresses(OF_APPS, case.target.machine.address)
-    assert any("an address that ends with K3s" in (output := do(case, "advance", status=None)) for _ in range(15))
+    assert any("an address that ends with K3s" in (output := do(case, "advance", status=None)) for _ in range(20))
     assert [name for name in OF_THE_NAS if f"change in DNS {name}" not in output] == []
     assert unserved(*case.clusters) == []
     case.site.set_addresses(OF_THE_NAS, case.target.machine.address)

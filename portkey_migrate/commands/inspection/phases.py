@@ -39,11 +39,12 @@ def phases(home: Home) -> list[Phase]:
     if home.all_at_once:
         return _all_at_once(home, home.order.machines, without_workloads + [app for wave in waves for app in wave.apps])
     first = waves[0].machines
+    routes = [Item({"app": name}) for name in without_workloads]
     found = [
         Phase("ready", "The users know about the move", list(_preparation(home))),
         Phase("bootstrap-talos", f"Talos runs on {listed(first)}, still without apps", list(_bootstrap(home, *first)) if first else []),
         Phase("platform", "Talos has what the apps need", [*installs.tasks(home), *gitops.tasks_before_apps(home)]),
-        Phase("routes", "Both clusters serve the routes and Services without a workload", [Item({"app": name}) for name in without_workloads]),
+        Phase("routes", "Both clusters serve the routes and Services without a workload", [routes] if routes else []),
     ]
     for n, wave in enumerate(waves):
         name, goal = "first-app" if not n and len(wave.apps) == 1 else "apps", f"Talos runs {listed(wave.apps)}"

@@ -215,6 +215,8 @@ class SimulatedUse:
     def obstacle(self, name: str) -> str:
         """Why the lab cannot run an app, or cannot judge its move; "" if it can."""
         app = self._assignment.apps[name]
+        if not app.workloads:
+            return "the lab has no computers outside the clusters"
         for key in (*app.workloads, *app.routes):
             if not self.objects.has_kind(key.kind):
                 return f"the lab has no {key.kind}"

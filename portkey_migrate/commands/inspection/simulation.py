@@ -60,7 +60,7 @@ def simulation(home: Home) -> tuple[str, Sequence[str]]:
     lines += ["", "apps:" if apps else "apps: {}", *(line for name, facts in apps.items() for line in _app_lines(name, facts))]
     lines += ["", "simplified:", *(f"  - {value(one)}" for one in simplified)]
     lines += ["", "not-simulated:" if left_out else "not-simulated: {}", *(f"  {entry(name, one)}" for name, one in left_out.items())]
-    return "\n".join(lines) + "\n", [f"{name} ({obstacle})" for name, obstacle in obstacles.items()]
+    return "\n".join(lines) + "\n", [f"{name} ({obstacle})" for name, obstacle in obstacles.items() if home.assignment.apps[name].workloads]
 
 
 def _app_lines(name: str, facts: Mapping[str, Any]) -> Iterator[str]:

@@ -41,7 +41,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "routed": [
             *source.gitops.pause(inventory),
             *platforms.check_paused(source, target),
-            *([question] if inventory.members else []),  # without workloads, each cluster goes on serving its own users
+            *([question] if inventory.members or inventory.open_ports else []),  # otherwise each cluster goes on serving its own users
             Check("starts-need-no-registry"),
             Check("objects-are-as-prepared"),
             Check("no-data-ends-with-a-pod"),

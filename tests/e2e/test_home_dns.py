@@ -93,9 +93,9 @@ def use_name_server(case, stack, address):
 @contextmanager
 def firewall(case, chain):
     """The machine of K3s drops UDP for node ports: with PREROUTING for its own, and with POSTROUTING for those of Talos."""
-    iptables = (*case.source.machine.enter, "iptables", "--wait", "--table=mangle")
+    iptables = (*case.source.machine.enter, "iptables", "--wait", "-t", "mangle")
     address = K3S if chain == "PREROUTING" else case.target.machine.address
-    rule = (chain, f"--destination={address}", "--protocol=udp", "--dport=30000:32767", "--jump=DROP")
+    rule = (chain, "-d", address, "-p", "udp", "--dport", "30000:32767", "-j", "DROP")
     run(*iptables, "--insert", *rule)
     try:
         yield
@@ -118,9 +118,9 @@ def agree(question):
 
 def refuse_a_name_for_the_api_server(case):
     """Ends with the lines of the refusal in the kubeconfig."""
-    case.site.set_address("kubernetes.default", K3S)
+    case.site.set_address("kubernetes.default.svc", K3S)
     file = case.home / "kubeconfig"
-    configuration = yaml.safe_load(case.source.kubeconfig.read_text().replace(K3S, "kubernetes.default"))
+    configuration = yaml.safe_load(case.source.kubeconfig.read_text().replace(K3S, "kubernetes.default.svc"))
     file.write_text(yaml.safe_dump(configuration))
     file.chmod(0o600)
     case.environment["KUBECONFIG"] = f"{file}:{case.target.kubeconfig}"
@@ -224,7 +224,7 @@ def test_services_share_an_address_and_a_client_with_one_port_follows_as_a_vpn_d
     for app in ports:
         case.migrate(f"rollback app {app} --to planned -y")
     for cluster in case.clusters:
-        wait_for("the end of all that is temporary", lambda cluster=cluster: not cluster.objects_of_migrate())
+        assert not re.findall(r"\S*(?:pm-udp|pm-forwarded)\S*", cluster.kubectl("get", "services,endpointslices", "-A", "--output=yaml"))
 
 
 def test_what_cannot_be_forwarded_blocks_until_the_plan_accepts_it(case):

@@ -78,7 +78,7 @@ class Progress:
         if event["event"] != "check" or event.get("verdict") != "warn":
             return False
         warning = str(event.get("subject")), str(event.get("why"))
-        is_known = warning in self._warnings
+        is_known = warning in self._warnings or event.get("repeated", False)
         self._warnings.add(warning)
         return is_known
 

@@ -64,8 +64,10 @@ def test_accepted_cut_is_real_and_no_trial_hides_it(case):
     assert case.accept_losses(screen(case, "preflight app shelf")) == ["app/shelf:policy-peers"]
     paste_commands(case, screen(case, "preflight app shelf"))
     case.source.wait_for_workloads("shelf")
-    paste_commands(case, screen(case, "advance app shelf --to prepared -y"))
-    case.migrate("advance app shelf --to prepared -y")
+    assert "migrate try" not in case.migrate("advance app shelf --to prepared -y")
+    case.target.kubectl("label", "namespace", "shelf", "pod-security.kubernetes.io/enforce-")
+    paste_commands(case, screen(case, "preflight app shelf"))
+    assert "target-admits-the-pods" not in case.json("preflight app shelf")["blocked_by"]
     change_pods(case.target, "shelf", securityContext=None)  # the namespace of a trial does not allow it
     assert re.search("inconclusive.* would not reach CoreDNS", case.migrate("try app shelf -y", status=3))
     case.migrate("advance app shelf --to protected -y")

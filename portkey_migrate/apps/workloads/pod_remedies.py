@@ -34,7 +34,8 @@ def admit_pod(context: Context, side: str, namespace: str, refusal: str) -> list
     """The remedy for a refusal by the API server. A refused preparation is undone, so its objects on Talos are gone when the operator reads this."""
     is_undone = side == "target" and not context.migration.reached(context.subject, "prepared")
     if "violates PodSecurity" in refusal:
-        create = [Fix(f"create namespace {namespace}, if Talos lacks it:"), *kubectl_lines(context, side, ["create", "namespace", namespace])]
+        advice = f"if Talos is deleting namespace {namespace}, wait until it is gone. If Talos lacks it, create it:"
+        create = [Fix(advice), *kubectl_lines(context, side, ["create", "namespace", namespace])]
         label = kubectl_lines(context, side, ["label", "namespace", namespace, "--overwrite"], [f"{ENFORCE}=privileged"])
         return [*(create if is_undone else ()), Fix("allow such Pods in the namespace, and also in Git if that has it:"), *label]
     if "quota: " in refusal or " usage per " in refusal:

@@ -17,6 +17,7 @@ _ALLOWED = frozenset({
     "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP", "SETUID",
     "SYS_CHROOT",
 })  # fmt: skip
+_LIFTING = {"seccompProfile.type": "Unconfined", "appArmorProfile.type": "Unconfined", "procMount": "Unmasked"}
 #: The sysctls that `baseline` and each kubelet allow (facts/talos#unsafe-sysctls).
 _SAFE_SYSCTLS = frozenset({
     "kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.ip_local_reserved_ports", "net.ipv4.ip_unprivileged_port_start",
@@ -34,11 +35,19 @@ def unsafe_sysctls(pods: Mapping[str, Any]) -> list[str]:
     return sorted({dotted(sysctl["name"]) for sysctl in value_at(pods, "securityContext.sysctls") or ()} - _SAFE_SYSCTLS)
 
 
+def lifted_protections(pods: Mapping[str, Any]) -> list[str]:
+    """The settings with which a Pod or a container turns off a protection that `baseline` demands."""
+    lifted = []
+    for part in (pods, *containers_of(pods)):
+        lifted += [f"{path}: {value}" for path, value in _LIFTING.items() if value_at(part, f"securityContext.{path}") == value]
+    return lifted
+
+
 def needs_privileged(pods: Mapping[str, Any]) -> bool:
     """Whether the profile `baseline` refuses Pods with this spec."""
     if any(pods.get(key) for key in ("hostNetwork", "hostPID", "hostIPC")) or any("hostPath" in one for one in pods.get("volumes") or []):
         return True
-    return bool(unsafe_sysctls(pods)) or any(
+    return bool(unsafe_sysctls(pods) or lifted_protections(pods)) or any(
         value_at(one, "securityContext.privileged")
         or not _ALLOWED.issuperset(value_at(one, "securityContext.capabilities.add") or ())
         or any(port.get("hostPort") for port in one.get("ports") or [])

@@ -13,7 +13,7 @@ from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.assignment.references import settings_of
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.helper_pods import place_of_app
-from portkey_migrate.apps.workloads.pod_security import needs_privileged, unsafe_sysctls
+from portkey_migrate.apps.workloads.pod_security import lifted_protections, needs_privileged, unsafe_sysctls
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, is_off
@@ -130,8 +130,8 @@ def _pods(context: Context) -> Iterator[AppPod]:
 
 def _refuse_privileges(pods: Sequence[AppPod]) -> None:
     for pod in (pod for pod in pods if needs_privileged(pod.spec)):
-        if not needs_privileged({**pod.spec, "securityContext": {}}):
-            raise Blocked(f"Pod {pod.name} sets the sysctl {unsafe_sysctls(pod.spec)[0]}, which the namespace of a trial does not allow")
+        if settings := [*unsafe_sysctls(pod.spec), *lifted_protections(pod.spec)]:
+            raise Blocked(f"Pod {pod.name} sets `{settings[0]}`, which the namespace of a trial does not allow")
         rights = [container.get("securityContext") or {} for container in containers_of(pod.spec)]
         reasons = [
             *(f"has `{key}`" for key in ("hostNetwork", "hostPID", "hostIPC") if pod.spec.get(key)),

@@ -112,3 +112,9 @@ def test_refused_placeholder_gets_the_remedy_of_its_cause(taint, problem, remedy
 )
 def test_refused_dry_run_gets_the_remedy_of_its_cause(refusal, remedy):
     assert remedy in " ".join(map(str, admit_pod(home_with().context(), "target", "wiki", refusal)))
+
+
+@pytest.mark.parametrize(("profile", "is_needed"), [("Unconfined", True), ("RuntimeDefault", False)])
+def test_pod_without_seccomp_gets_a_namespace_that_admits_it(profile, is_needed):
+    rights = {"securityContext": {"seccompProfile": {"type": profile}}}
+    assert needs_privileged(rights) == needs_privileged({"containers": [rights]}) == is_needed

@@ -127,6 +127,8 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
         return ok(_summary(names, side), **values) if names else skip("the app has no host name")
     if inventory_of(context).strategy != ROLLING:
         return warn(f"users do not reach the app. Change in DNS: {_changes(wrong, side)}", **values)
+    if not inventory_of(context).members:  # `no-name-ends-with-k3s` asks for the change in time
+        return ok(f"both clusters serve {listed([name.name for name in names], _SHOWN)}", **values)
     when = "To serve users without Talos" if context.rolling_back else "Before K3s ends"
     return warn(f"users pass the relay on {CLUSTERS[other]}. {when}, change in DNS: {_changes(wrong, side)}", **values)
 

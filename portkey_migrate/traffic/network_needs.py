@@ -156,7 +156,7 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     problems = []
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
     if local and inventory.strategy == ROLLING:
-        what = f"{listed(list(local))} has externalTrafficPolicy Local, but the app sees one private address for all clients that still use K3s"
+        what = f"despite externalTrafficPolicy Local of {listed(list(local))}, the app sees one private address for all clients that still use K3s"
         problems.append(known_loss(context, "client-address", f"{what}. Until they use Talos, it cannot admit or ban them by their address"))
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))

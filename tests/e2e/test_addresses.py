@@ -159,7 +159,7 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
         "routes-are-served": "Talos has no IngressClass tangled for Ingress tangled/tangled",
         "node-ports-are-free": "node port 30077 of tangled/game belongs to other/other on Talos",
         "addresses-can-move": "the pool lan of Talos contains 192.168.1.201",
-        "app-needs-no-peer-address": "tangled/game has externalTrafficPolicy Local",
+        "app-needs-no-peer-address": "externalTrafficPolicy Local of tangled/game",
         "app-needs-no-cluster-ip": "10.43.0.10 (Service kube-system/kube-dns)",
     }.items():
         assert sentence in output, f"{check} has not found it"

@@ -190,7 +190,7 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
         ("app-needs-no-udp-relay", [service("wiki", "wiki", ports=PORTS[:1])], ""),
         ("app-needs-no-udp-relay", [own("192.0.2.100", ports=[{"port": 53, "protocol": "UDP"}])], "no longer answers UDP at 192.0.2.100:53"),
         ("app-needs-no-udp-relay", [own("192.0.2.100", externalTrafficPolicy="Local")], ""),
-        ("app-needs-no-peer-address", [own("192.0.2.10", externalTrafficPolicy="Local")], "wiki/wiki has externalTrafficPolicy Local"),
+        ("app-needs-no-peer-address", [own("192.0.2.10", externalTrafficPolicy="Local")], "externalTrafficPolicy Local of wiki/wiki"),
         ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["127.0.0.1,10.42.0.0/16"])], "name 10.42.0.0/16"),
         ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["10.42.0.0/16 10.244.0.0/16"])], ""),
         ("app-needs-no-peer-address", [workload("Deployment/wiki/wiki", env=["10.0.0.0/8", "0.0.0.0/0"])], ""),

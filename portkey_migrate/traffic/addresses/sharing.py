@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
@@ -29,6 +30,10 @@ class AllowSharing(Step):
 
     def ref(self, context: Context) -> Ref:
         return Ref("target", "Service", self.namespace, self.service)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        kinds = {*(pool.product.pool_kind for pool in pools.pools_of(context, "target")), *pools.unread_pool_kinds(context, "target")}
+        return [*super().possible_calls(context), *(("list", Ref("target", kind, "", "")) for kind in sorted(kinds))]
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         service = observed.object

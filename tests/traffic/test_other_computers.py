@@ -40,6 +40,7 @@ def home(clusters):
 def test_answer_through_k3s_shows_whether_talos_is_at_fault(home, before, on_k3s, on_talos, verdict, words):
     home.both(reply=before)
     assert home.record().verdict == ("warn" if before == OFF else "ok")
+    assert ("may be switched off" in home.recorded.message) == (before == OFF)
     home.k3s.reply = on_k3s
     home.talos.reply = on_talos
     result = home.check("app-answers-publicly")

@@ -66,7 +66,8 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     values[RECORDED_ANSWERS] = {key: answer.stored() for key, answer in record.items()}
     doubts = [*_doubts(hidden), *(f"{place.label} cannot be compared: its address on K3s is unknown" for place in without_address)]
     if silent := [f"{entry.place.label} on K3s: {describe(entry.answer)}" for entry in recorded if entry.is_unanswered]:
-        return warn(_joined([*silent, *doubts]), "the computer behind it may be switched off. The route moves: try it when that is on", **values)
+        is_off = f"{_joined(silent)}. The computer behind it may be switched off"
+        return warn(_joined([is_off, *doubts]), "the route moves all the same: try it when that computer is on", **values)
     if doubts:
         return warn(_joined(doubts), "try these yourself after the move; `http:` in phases/apps.yaml names a path that shows more", **values)
     return ok(_joined([f"{entry.place.label}: {describe(entry.answer)}" for entry in recorded]) or "the app has no route and no open port", **values)

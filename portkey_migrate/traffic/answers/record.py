@@ -40,6 +40,7 @@ from portkey_migrate.traffic.answers.other_computers import is_silent, may_be_sw
 #: Ingress controllers use different statuses for the same redirect.
 _SAME_REDIRECT = {308: 301, 307: 302, 303: 302}
 _CONNECTIONS = {CLOSED: "no connection", GREETS: "a connection with a greeting", WAITS: "a connection without a greeting"}
+_TRY_LATER = "try it when that computer is on"
 _ADMIT_TALOS = (
     "let the computer behind it admit the nodes of Talos, in its firewall and as proxies. "
     "Its Service also needs the same endpoints, or the same name in DNS, on both clusters"
@@ -371,7 +372,7 @@ class Comparison:
                 found = list(differences(place, side, on_k3s, now, has_https=has_https))
                 return [difference._replace(remedy=_ADMIT_TALOS) for difference in found] if may_be_switched_off(now, on_k3s) else found
             if may_be_switched_off(now, now if side == "source" else on_k3s or before):
-                notice = found[0]._replace(severity=Severity.NOTICE, remedy="the computer behind it may be switched off: try it when that is on")
+                notice = found[0]._replace(severity=Severity.NOTICE, now=f"{found[0].now} (its computer may be switched off)", remedy=_TRY_LATER)
                 return [] if is_silent(before) else [notice]
             is_on_again = bool(place.path) and is_silent(before) and not is_silent(now) and not now.is_default_page
             return [] if is_on_again else found

@@ -20,6 +20,7 @@ from portkey_migrate.core.errors import NoTarget
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory, Entry, Node, Ref
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.trials import SKIP
@@ -209,6 +210,8 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in writers.READ)
     yield from _for_local_images(inventory)
+    if inventory.strategy == ROLLING:  # otherwise the originals come from the export
+        yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it

@@ -194,6 +194,12 @@ def _for_local_images(inventory: AppInventory) -> Iterator[Permission]:
             yield from (Permission(verb, side, kind, member.namespace, without_it=lack) for verb, kind in template.calls_for(member.kind))
 
 
+def _for_originals(inventory: AppInventory) -> Iterator[Permission]:
+    """The objects that a move copies. If everything moves at once, they come from the export."""
+    if inventory.strategy == ROLLING:
+        yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
+
+
 def _read_for_app(context: Context) -> Iterator[Permission]:
     inventory = inventory_of(context)
     is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
@@ -210,8 +216,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
         if inventory.shares:
             yield from (Permission("list", side, kind) for kind in writers.READ)
     yield from _for_local_images(inventory)
-    if inventory.strategy == ROLLING:  # otherwise the originals come from the export
-        yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
+    yield from _for_originals(inventory)
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it

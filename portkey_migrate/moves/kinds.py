@@ -38,7 +38,7 @@ from portkey_migrate.core.model import (
     Volume,
     tasks,
 )
-from portkey_migrate.core.model.inventory import BY_POLICY
+from portkey_migrate.core.model.inventory import BY_POLICY, UDP, OpenPort
 from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
 from portkey_migrate.core.model.tasks import FINISH, FREE_K3S_DISKS, ROLLING, CopiedObjects
@@ -142,6 +142,7 @@ class Apps(Kind[AppInventory]):
         objects = tuple(f"{kind}/{name}/{name}" for kind in (*USUAL_KINDS, *(member.kind for member in members), host.kind))
         app = AppInventory((name,), members, (host,), (secret,), "", "", objects=objects, owned=objects, traffic=BY_RELAYS, relays=(relay,))
         app = replace(app, own_name=own_name(name), fences={"source": BY_POLICY, "target": BY_POLICY})
+        app = replace(app, open_ports=(OpenPort(name, name, UDP, 53, is_forwarded=True),))
         if data == "none":
             return app
         volumes = (Volume(name, name, name, "", "", way=COPY) if data == "copied" else Volume(name, name, name, "", "", image=name, way=REBIND),)

@@ -167,7 +167,7 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     assert f"hand out {on_talos} as the DNS server" in case.migrate("finish", status=3, answer=agree)
     use_name_server(case, stack, on_talos)
     case.migrate("finish", answer=agree)
-    wait_for("the end of all that is temporary", lambda: not case.target.objects_of_migrate())
+    wait_for("the end of all that is temporary", lambda: case.target.objects_of_migrate() == ["ClusterRole /portkey-migrate"])
     assert service(case.target, services[1])["spec"]["ports"] == own_ports
     assert socket.gethostbyname("registry.home.arpa")
 

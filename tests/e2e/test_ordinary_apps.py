@@ -109,6 +109,7 @@ def test_placeholders_fit_together_and_displace_nobody(case):
         offer(cluster, "home.arpa/seat", "3")
     case.deploy("pair.yaml")
     case.init()
+    case.accept_losses("- app/pair:host-ports")
     case.target.kubectl("create", "namespace", "neighbour")
     case.target.kubectl("create", "priorityclass", "spare", "--value=-10")
     container = {"name": "web", "image": "ghcr.io/home/web:1", "resources": {"limits": {"home.arpa/seat": 1}}}

@@ -144,10 +144,11 @@ def test_rollback_starts_the_newer_build_that_the_owner_has_pulled_on_talos(case
 
 @pytest.mark.real_apps
 def test_dns_server_of_the_nodes_moves_and_returns(case):
-    """The nodes ask at the address of K3s, so the registry has no name from the stop until the rollback."""
+    """The nodes ask at the address of K3s, so the registry has no name from each stop until the next start."""
     case.source.kubectl("apply", f"--filename={CASES / 'dns-pulls-through-itself.yaml'}")
     case.source.wait_for_workloads("dns")
     case.init()
+    case.accept_losses("- app/dns:client-address")
     resolver = case.site.computer.folder / "resolv.conf"
     before = resolver.read_text()
     resolver.write_text(f"nameserver {case.source.machine.address}\n")

@@ -43,8 +43,8 @@ def validate(model: type[M], document: Document, faults: list[Fault]) -> M | Non
             return model.model_validate(value)
         except ValidationError as error:
             errors = error.errors(include_url=False)
-        # A required key that is missing only because it was removed here has been reported already.
-        unreported = (one for one in errors if not isinstance(one["input"], Undecided) and (one["type"] != "missing" or one["loc"] not in removed))
+        # A required key or an item of a list that was removed here has been reported already.
+        unreported = (one for one in errors if not isinstance(one["input"], Undecided) and one["loc"] not in removed)
         faults += [_fault(model, document, one) for one in unreported]
         invalid = [_part_to_remove(one["loc"], one["type"]) for one in errors]
         if () in invalid:

@@ -138,7 +138,7 @@ def _slice(obj: Object) -> Object:
     ports = [with_missing_fields(port, name="", protocol="TCP") for port in out.pop("ports", None) or ()]
     if ports:
         out["ports"] = ports
-    out["endpoints"] = [{"conditions": {}, **one} for one in out.get("endpoints") or ()]
+    out["endpoints"] = out.get("endpoints") and [{"conditions": {}, **one} for one in out["endpoints"]]
     return out
 
 

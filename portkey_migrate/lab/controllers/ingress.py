@@ -83,6 +83,8 @@ def service_backends(world: Simulation, cluster: str, namespace: str, name: str,
     for one in world.store.list(cluster, "EndpointSlice", namespace):
         if one["metadata"].get("labels", {}).get(SERVICE) != name or not is_active(one):
             continue
+        if {offered.get("protocol") for offered in one.get("ports") or ()} == {"UDP"}:
+            continue
         number = next(
             (p["port"] for p in one.get("ports") or () if p.get("name", "") == spec.get("name", "") or len(one["ports"]) == 1), spec["port"]
         )

@@ -96,7 +96,7 @@ ROLE = (
     Rule(("patch", "delete"), ("coordination.k8s.io",), ("leases",), names=("portkey-migrate",)),
     Rule((*_READ, "create", "delete"), ("cilium.io",), ("ciliumloadbalancerippools",)),
     Rule((*_READ, "create", "delete"), ("metallb.io",), ("bgpadvertisements", "ipaddresspools", "l2advertisements")),
-    Rule((*_READ, "create", "delete"), ("discovery.k8s.io",), ("endpointslices",)),
+    Rule((*_READ, "create", "patch", "delete"), ("discovery.k8s.io",), ("endpointslices",)),
     Rule((*_READ, "delete"), ("external-secrets.io",), ("externalsecrets",)),
     Rule(_READ, ("external-secrets.io",), ("clustersecretstores",)),
     Rule(_READ, ("cert-manager.io",), ("clusterissuers",)),

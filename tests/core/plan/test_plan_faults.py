@@ -23,6 +23,11 @@ CASES: Mapping[str, tuple[str, str | bytes | None, str]] = {
         APPS + "    outage: yolo\n",
         "phases/apps.yaml:6:13: apps.beta.outage: should be a duration such as 3m, 1h30m or 7d (got 'yolo')",
     ),
+    "a typo of a loss": (
+        "migration.yaml",
+        TOP + CLUSTERS + "accept-losses:\n- app/alpha:host-port\n",
+        "phases/migration.yaml:7:3: accept-losses.0: unknown loss, did you mean host-ports? (got 'app/alpha:host-port')",
+    ),
     "a bare number": (
         "apps.yaml",
         APPS + "    outage: 3\n",
@@ -324,3 +329,7 @@ def test_time_of_day_is_not_converted_to_a_number(faults: Faults) -> None:
 def test_recursive_or_deeply_nested_value_is_a_fault(text: str, faults: Faults) -> None:
     """It must not exceed the recursion limit of the interpreter."""
     assert any(line.startswith("phases/1-first.yaml:1:") for line in faults({"1-first.yaml": text}))
+
+
+def test_invalid_item_of_a_list_is_reported_once(faults):
+    assert len(faults({"migration.yaml": TOP + CLUSTERS + "accept-losses: [alpha]\n"})) == 1

@@ -43,7 +43,7 @@ def test_apps_that_need_all_machines_are_named_as_the_obstacle(tmp_path):
     planned = Planned(tmp_path, *THREE, *(App(name, 1 / 8, 40) for name in FARM))
     assert planned.proof().verdict == "block"
     assert all("Talos (small) has no room for Deployment bees/bees: memory" in text for text in (planned.written, planned.proof().message))
-    assert "accept" not in planned.written
+    assert "accept-waiting" not in planned.written
 
 
 @pytest.mark.parametrize(("replicas", "verdict"), [(40, "ok"), (60, "block")])
@@ -91,7 +91,7 @@ def test_relays_on_k3s_need_room_until_the_users_have_left(tmp_path):
 
 def test_no_app_is_down_if_two_machines_have_its_label(tmp_path):
     planned = Planned(tmp_path, *THREE, Machine("twin", has_gpu=True), App("encoder", needs_gpu=True))
-    assert (planned.order[:2], "accept" in planned.written) == (["strong", "encoder"], False)
+    assert (planned.order[:2], "accept-waiting" in planned.written) == (["strong", "encoder"], False)
 
 
 def test_app_that_needs_the_machine_with_its_data_is_offered_the_ways_out(tmp_path):

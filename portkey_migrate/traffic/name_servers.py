@@ -15,7 +15,6 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import AppInventory, OpenPort
-from portkey_migrate.core.model.inventory import UDP
 from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
@@ -49,9 +48,7 @@ def network_of(context: Context) -> HomeNetwork | None:
 
 def dns_ports(inventory: AppInventory) -> dict[str, OpenPort]:
     """By namespace/name of their Services."""
-    return {
-        f"{port.namespace}/{port.service}": port for port in inventory.open_ports if (port.protocol, port.port) == (UDP, _PORT) and port.addresses
-    }
+    return {f"{port.namespace}/{port.service}": port for port in inventory.open_ports if port.is_dns}
 
 
 def ask_name_server(inventory: AppInventory, *, before_addresses_move: bool = False) -> list[Item]:

@@ -17,7 +17,7 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Member, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
-from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -118,11 +118,16 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
     problems = []
     if places:
         what = f"after the switchover, K3s no longer answers UDP at {listed(list(dict.fromkeys(places)))}, and after a rollback Talos does not"
-        problems.append(known_loss(context, "udp-clients", f"{what}. Its clients have to know an address of each cluster"))
+        problems.append(known_loss(context, "udp-clients", f"{what}, so its clients have to know an address of each cluster"))
     if calls := list(_ending_udp_calls(context)):
         fix = "make them one app in phases/apps.yaml"
         problems.append(known_loss(context, "udp-calls", f"until both have moved, {listed(calls)} by UDP", fix))
-    return counted(problems, "no UDP of the app ends with its move", "source")
+    result = counted(problems, "no UDP of the app ends with its move", "source")
+    if context.rollback_seconds and any(port.protocol == UDP for port in inventory.open_ports):  # the first: its method has a downtime
+        lost = "Clients that have no other DNS server resolve no name" if inventory.serves_dns else "UDP does not wait, and is lost"
+        statement = f"{lost} in the downtime. {result.values.get(FOR_THE_QUESTION, '')}".rstrip()
+        return result.changed(values={**result.values, FOR_THE_QUESTION: statement})
+    return result
 
 
 def _ending_udp_calls(context: Context) -> Iterator[str]:
@@ -157,7 +162,7 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
     if local and inventory.strategy == ROLLING:
         what = f"despite externalTrafficPolicy Local of {listed(list(local))}, the app sees one private address for all clients that still use K3s"
-        problems.append(known_loss(context, "client-address", f"{what}. Until they use Talos, it cannot admit or ban them by their address"))
+        problems.append(known_loss(context, "client-address", f"{what}, and cannot admit or ban them by theirs"))
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))
     of_target = networks_of_nodes(context, "target") if inventory.network_needs.pod_networks and context.has_target else []
@@ -199,7 +204,7 @@ def app_needs_no_host_port(context: Context) -> CheckResult:
         return skip("each machine keeps its address", cluster="source")
     problems = []
     if on_nodes := [f"{member.kind} {member.name}" for member in inventory.members if _uses_ports_of_nodes(member, context)]:
-        what = f"{listed(on_nodes)} uses hostNetwork or a hostPort. Its clients there need the address of its node of Talos after the switchover"
+        what = f"{listed(on_nodes)} uses hostNetwork or a hostPort, so its clients there need the address of its node of Talos after the switchover"
         problems.append(known_loss(context, "host-ports", f"{what}, and the old one after a rollback"))
     return counted(problems, "the app opens no port of a node", "source")
 

@@ -16,7 +16,7 @@ from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.systems.kube import kube_of
-from portkey_migrate.traffic.name_servers import dns_ports, network_of
+from portkey_migrate.traffic.name_servers import network_of
 from portkey_migrate.traffic.network_needs import counted
 
 _LOSS = "own-connection"
@@ -38,7 +38,7 @@ def needs_of_the_move(context: Context) -> Iterator[CheckResult]:
     network = network_of(context)
     if network is None or context.inventory is None or not context.rollback_seconds:  # the last: its method has no downtime
         return
-    if dns_ports(context.inventory):
+    if context.inventory.serves_dns:
         yield from _names(context)
     if _is_vpn(context) and (tunnel := next(filter(None, map(network.tunnel_to, kube_of(context, "source").addresses()["addresses"])), "")):
         what = f"this computer reaches K3s through the tunnel {tunnel}. If that is this app, it stays down until somebody runs `migrate` at home"

@@ -149,8 +149,10 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     on_talos = shared_address(case, *services)
     clients.append(start_client(stack, guest, on_talos))
     assert on_talos in case.migrate("advance app dnsmasq --to committed -y")
-    case.migrate("guard")
-    case.migrate("rollback app dnsmasq -y")
+    assert "out of date" not in case.migrate("guard")
+    output = case.migrate("rollback app dnsmasq", answer=agree)
+    assert "resolve no name in the downtime" in output
+    assert "only waited" not in output
     spec = service(case.source, services[1])["spec"]
     assert spec["ports"] == own_ports
     assert spec["externalTrafficPolicy"] == "Local"

@@ -100,6 +100,10 @@ class OpenPort:
     is_forwarded: bool = False  # it is a UDP port that each cluster leads to the one on which the app runs (`traffic/udp`)
     sharing_key: str = ""  # the same for all Services that get one new address on Talos; "": it has its address alone, or that moves
 
+    @property
+    def is_dns(self) -> bool:
+        return (self.protocol, self.port) == (UDP, 53) and bool(self.addresses)
+
     def service_ref(self, side: str) -> Ref:
         return Ref(side, "Service", self.namespace, self.service)
 
@@ -245,6 +249,10 @@ class AppInventory:
     def is_public(self) -> bool:
         """Whether users reach it from outside the cluster, through a route or an open port."""
         return bool(self.hosts or self.open_ports)
+
+    @property
+    def serves_dns(self) -> bool:
+        return any(port.is_dns for port in self.open_ports)
 
     @property
     def connections_can_wait(self) -> bool:

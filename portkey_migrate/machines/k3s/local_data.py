@@ -174,7 +174,9 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
     """Before the last server is converted and before `migrate finish`, each Longhorn volume of Talos has healthy replicas on two machines."""
     if not context.has_target or (context.machine is not None and not context.machine.is_last_server):
         return skip("K3s does not end yet", cluster="target")
-    bound = (volume for volume in context.list("target", "PersistentVolume") if value_at(volume, "status.phase") == "Bound")
+    if (of_talos := readable(context, "target", "PersistentVolume")) is None:
+        return skip("`migrate` may not list the volumes of Talos, as with the role for a plan without data", cluster="target")
+    bound = (volume for volume in of_talos if value_at(volume, "status.phase") == "Bound")
     volumes = [volume for volume in bound if value_at(volume, "spec.csi.driver") == DRIVER]
     if not volumes:
         return skip("Talos has no volume on Longhorn", cluster="target")

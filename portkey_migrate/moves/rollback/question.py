@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
@@ -72,7 +72,7 @@ def work_by_hand(context: Context) -> str:
 def losses_of_a_rollback(context: Context) -> str:
     """A sentence for each known loss of the move that a rollback has too. None of them refuses it."""
     recorded = [context.migration.passed_entry_check(context.subject, id_) for id_ in ("app-needs-no-udp-relay", "app-needs-no-host-port")]
-    results = [result for result in (*recorded, *needs_of_the_move(context)) if result is not None and LOSS in result.values]
+    results = [result for result in (*recorded, *needs_of_the_move(context)) if result is not None and FOR_THE_QUESTION in result.values]
     return "".join(f"{result.values[FOR_THE_QUESTION]} " for result in results)
 
 

@@ -93,7 +93,7 @@ def _left_to_the_owner(relay: Relay, serves: Side, inventory: AppInventory, cont
             yield Outdated(f"{what}. Scale it back, or roll back `--to planned` and move it again")
     for service in (service for service in context.list(serves, "Service", relay.namespace) if service_selects(service, relay.labels)):
         other = find(ref := Ref(OTHER_SIDE[serves], "Service", relay.namespace, service["metadata"]["name"]), context)
-        if RELAY_LABEL not in labels_of(service) and caller_ports(other) != caller_ports(service):
+        if RELAY_LABEL not in labels_of(service) and caller_ports(unflatten(udp.restored(other))) != caller_ports(service):
             yield Outdated(f"{ref} lacks the ports that it has on {CLUSTERS[serves]}. Change it if callers need them", is_wrong=False)
 
 

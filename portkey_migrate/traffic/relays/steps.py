@@ -263,7 +263,8 @@ class LeadBack(OfRelay):
         if not change.after:
             return warn(f"{change.ref} cannot be read, so connections that wait for it fail")
         result = super().verify(change, context)
-        wait = context.plan.connection_wait if self.relay.services else 0.0
+        serves_dns = context.inventory is not None and context.inventory.serves_dns  # its queries have not waited
+        wait = context.plan.connection_wait if self.relay.services and not serves_dns else 0.0
         return result.changed(values={**result.values, "connection_wait": wait})  # for `history`, because the plan can change
 
     def _change(self) -> Change:

@@ -143,7 +143,7 @@ class DivertUdp(_OfService):
 
     def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
         diverts = (undo.after or {}).get(OWN_TARGETS)
-        return replace(undo, sent_only=diverted(observed.object) if diverts else _restored(observed.object))
+        return replace(undo, sent_only=diverted(observed.object) if diverts else restored(observed.object))
 
 
 class RestoreUdp(DivertUdp):
@@ -155,7 +155,7 @@ class RestoreUdp(DivertUdp):
         return None if observed.object is None else {OWN_TARGETS: None}
 
     def sent_only(self, context: Context) -> Fields:
-        return _restored(context.get(self.ref(context)).object)
+        return restored(context.get(self.ref(context)).object)
 
 
 def diverted(service: Manifest | None) -> Fields:
@@ -164,7 +164,8 @@ def diverted(service: Manifest | None) -> Fields:
     return {"spec.ports": ports, _POLICY: value_at(service, _POLICY) and "Cluster"}
 
 
-def _restored(service: Manifest | None) -> Fields:
+def restored(service: Manifest | None) -> Fields:
+    """The same fields, with its own values."""
     own = json.loads(value_at(service, OWN_TARGETS) or "{}")
     ports = []
     for port in value_at(service, "spec.ports") or ():

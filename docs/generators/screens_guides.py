@@ -48,7 +48,10 @@ def three_machines(shell: Shell) -> NamedScreens:
     shell.type("migrate preflight")
     yield "convert-machine", shell.type("migrate advance")
     yield "platform", shell.type("migrate advance")
-    yield from _first_app(shell)
+    shell.type("migrate advance app excalidraw --to protected")
+    shell.type("migrate lab wait 48h")
+    shell.type("migrate advance")
+    yield from _app_with_data(shell)
     yield from _other_apps(shell)
     yield "git", shell.type("migrate git")
     _leave_out_git(shell)
@@ -65,22 +68,21 @@ def _start_lab(shell: Shell, world: str) -> None:
         raise ScreenError(f"The lab has not started. To see why: migrate lab up --world {world}")
 
 
-def _first_app(shell: Shell) -> NamedScreens:
+def _app_with_data(shell: Shell) -> NamedScreens:
+    shell.type("migrate advance task vm-snapshots")
     yield "prepare-app", shell.type("migrate advance app vaultwarden")
     yield "move-app", shell.type("migrate advance app vaultwarden")
     yield "status", shell.type("migrate status")
     shell.type("migrate lab wait 1h")
     yield "rollback-app", shell.type("migrate rollback app vaultwarden")
     shell.type("migrate advance app vaultwarden")
-    shell.type("migrate lab wait 48h")
-    yield "commit-app", shell.type("migrate advance app vaultwarden")
 
 
 def _other_apps(shell: Shell) -> NamedScreens:
-    shell.type("migrate advance")
     yield "prepare-other-apps", shell.type("migrate advance")
     yield "move-other-apps", shell.type("migrate advance")
     shell.type("migrate lab wait 48h")
+    yield "commit-app", shell.type("migrate advance app vaultwarden")
     yield "commit-other-apps", shell.type("migrate advance")
 
 

@@ -20,7 +20,7 @@ from portkey_migrate.core.cluster.workloads import LAST_RUN, pod_spec
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.time_zones import is_utc, zone_file
@@ -129,7 +129,9 @@ def _of_mounts(context: Context, key: ObjectKey, spec: Spec) -> Iterator[CheckRe
 
 def _of_carried(context: Context, key: ObjectKey, spec: Spec, volumes: list[ZoneVolume]) -> Iterator[CheckResult]:
     what = f"{key.name} gets {listed([volume.path for volume in volumes])} from the ConfigMap {config_map_of(key)}"
-    yield ok(what, **{FOR_THE_QUESTION: f"On Talos, {what}: change your manifest likewise before you apply it there."})
+    what = f"{what} on Talos. Your own manifest needs that ConfigMap and its mounts before you apply it there, or the Pod cannot start"
+    fix = mount_a_config_map(context, key, spec, inventory_of(context).timezone)
+    yield warn(f"{what}. `migrate preflight` and docs/reference/local-time.md have the lines", fix)
     for folder in (volume for volume in volumes if not volume.key):
         files = {item["path"] for item in folder.replacement("")["configMap"]["items"]}
         if any(mount.get("subPath") not in files for _, mount in folder.mounts_in(spec)):

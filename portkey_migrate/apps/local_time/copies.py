@@ -92,5 +92,5 @@ class MakeZoneFiles(Step):
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)
         if result.passes and change.after is not None:
-            return ok(f"ConfigMap {change.ref.name} replaces the time zone of the node: mount it in your own manifest too")
+            return ok(f"ConfigMap {change.ref.name} replaces the time zone of the node")
         return result

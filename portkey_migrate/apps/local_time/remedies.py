@@ -32,10 +32,15 @@ def mount_a_config_map(context: Context, workload: ObjectKey, spec: Spec, zone: 
     name = config_map_of(workload)
     inventory = inventory_of(context)
     command = [shlex.join(kubectl_in(context, "source", workload.namespace)), f"  create configmap {name}", *_sources(volumes, zone)]
-    if comes_from_git(workload, inventory):
+    to_a_file = f"  --dry-run=client -o yaml > {name}.yaml"
+    if str(workload) in inventory.zone_mounts:
+        first = "write that ConfigMap, and always apply it with your manifest, also on K3s:"
+        where = "in your manifest"
+        command.append(to_a_file)
+    elif comes_from_git(workload, inventory):
         first = "write a ConfigMap with the zone, and add it to the app in Git:"
         where = "in the same commit"
-        command.append(f"  --dry-run=client -o yaml > {name}.yaml")
+        command.append(to_a_file)
     else:
         first = "create a ConfigMap with the zone:"
         where = "with a `helm upgrade` on K3s" if str(workload) in inventory.helm_objects else "on K3s"

@@ -100,7 +100,8 @@ def test_copy_has_the_file_from_a_config_map(path, key):
     assert copy["spec.template.spec.volumes"][0]["configMap"]["name"] == "wiki-local-time"
     assert copy["spec.template.spec.containers"][0]["volumeMounts"] == [{"name": "zone", "mountPath": path, "subPath": key}]
     assert copy_objects(home.inventory())[0] == MakeZoneFiles("Deployment", "wiki", "wiki")
-    assert [home.check(name).verdict for name in (CHECK, "host-paths-exist-on-talos")] == ["ok", "ok"]
+    assert [home.check(name).verdict for name in (CHECK, "host-paths-exist-on-talos")] == ["warn", "ok"]
+    assert f"subPath: {key}" in home.check(CHECK).fix
 
 
 def test_config_map_has_summer_time():
@@ -117,7 +118,7 @@ def test_mount_stays_if_k3s_runs_in_utc():
     assert home.check(CHECK).verdict == "ok"
 
 
-@pytest.mark.parametrize(("sub_path", "verdict"), [("", "block"), ("Asia/Tokyo", "ok")])
+@pytest.mark.parametrize(("sub_path", "verdict"), [("", "block"), ("Asia/Tokyo", "warn")])
 def test_folder_gets_the_zones_that_the_pod_names(sub_path, verdict):
     home = home_with(mounting("/usr/share/zoneinfo/", [{"name": "TZ", "value": "Asia/Tokyo"}], sub_path))
     items = copy_in(home, "Deployment")["spec.template.spec.volumes"][0]["configMap"]["items"]

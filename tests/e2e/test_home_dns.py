@@ -1,5 +1,6 @@
 """The DNS server of the home, and other UDP, at the address of a node of K3s. Talos gives addresses from a pool."""
 
+import json
 import re
 import socket
 import time
@@ -160,6 +161,11 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     assert shared_address(case, *services) == on_talos
     downtimes = announced_downtimes(case.json("history"))["dnsmasq"]
     assert [client.failures_outside(downtimes) for client in clients] == [[]] * len(clients)
+
+    by_its_tag = {"name": "dnsmasq", "image": "registry.home.arpa:5000/dnsmasq:latest", "imagePullPolicy": "IfNotPresent"}
+    change = {"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}, "template": {"spec": {"containers": [by_its_tag]}}}}
+    case.target.kubectl("patch", "deployment/dnsmasq", "--namespace=dnsmasq", f"--patch={json.dumps(change)}")
+    case.target.kubectl("rollout", "status", "deployment/dnsmasq", "--namespace=dnsmasq", "--timeout=200s")
 
     case.source.kubectl("delete", "endpointslice/dns-udp-pm-udp", "--namespace=dnsmasq")
     assert f"{K3S} answers no DNS query" in case.migrate("guard", status=None)

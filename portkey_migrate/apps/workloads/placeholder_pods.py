@@ -49,6 +49,16 @@ def placeholder_spec(spec: Spec, claims: Iterable[str], own_labels: Mapping[str,
     return {**placeholder, "containers": containers, "volumes": [*devices, *named]}
 
 
+def with_images(spec: Spec, images: Iterable[str]) -> Spec:
+    """The spec of a Pod that also pulls these images.
+
+    A node that has pulled a digest does not know its tag. The owner or GitOps sets that tag again, and a DNS server cannot pull while it is down.
+    """
+    kept = {field: value for field, value in spec["containers"][0].items() if field in ("securityContext", "imagePullPolicy")}
+    pulling = [{**kept, "name": f"pm-tag-{n}", "image": image} for n, image in enumerate(images)]
+    return {**spec, "containers": [*spec["containers"], *pulling]}
+
+
 def _terms_about_pods(spec: Spec) -> Iterator[dict[str, Any]]:
     yield from spec.get("topologySpreadConstraints") or ()
     for affinity in (value_at(spec, f"affinity.{kind}") or {} for kind in ("podAffinity", "podAntiAffinity")):

@@ -10,7 +10,7 @@ from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
 from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
-from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, NODES_WITH_IMAGES, Spec, label_of, placeholder_spec
+from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, NODES_WITH_IMAGES, Spec, label_of, placeholder_spec, with_images
 from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
 from portkey_migrate.apps.workloads.pod_remedies import run_pod
 from portkey_migrate.apps.workloads.sysctls import allow_sysctls
@@ -108,7 +108,10 @@ class MakePlaceholder(_OfPlaceholder):
         # One that restarts keeps its room, so that all Pods of the app have to fit together. The deadline frees that room after a kill.
         restarts = "Never" if self.workload == "CronJob" or self.side == "source" else "OnFailure"
         life = {"restartPolicy": restarts, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(2 * _LONGEST_PULL)}
-        for variant in (spec, {**spec, "initContainers": []}):
+        variants = [spec, {**spec, "initContainers": []}]
+        if self.side == "target" and inventory_of(context).serves_dns:
+            variants.insert(0, with_images(spec, members[label].tagged_images))
+        for variant in variants:
             yield {_LABEL_FIELD: label, **placed({**placeholder_spec(variant, claims, own_labels), **life}, {})}
 
     def _claims(self, workload: Spec, context: Context) -> list[str]:

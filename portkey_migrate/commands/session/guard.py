@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.apps.fence import Fence, close_fence
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.apps.workloads.running_app import pods_of
+from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
@@ -64,12 +64,13 @@ class Guard:
     errors: list[MigrateError] = field(default_factory=list)  # apps that could not be checked
     problems: list[str] = field(default_factory=list)  # messages that were not sent
     _changes: dict[str, tuple[str, str]] = field(default_factory=dict)  # as in `GuardRecord`
+    _lacks_dns: bool = False  # a moved DNS server was reported, which explains the names of the other apps
 
     def run(self, due: Sequence[Finding]) -> None:
         """`due`: findings that need no cluster. Tells people about each finding once."""
         known = guard_file.load(self.state)
         findings, unchecked = [*due, *self._soaks(), *self._left_down()], list[str]()
-        for subject in self._moved_apps():
+        for subject in sorted(self._moved_apps(), key=lambda app: not self._serves_dns(app)):
             try:
                 findings += self._app(subject)
                 self.checked += 1
@@ -150,14 +151,20 @@ class Guard:
         moving = {move.subject for move in journal.open_transitions() if not outages.is_commit(move) or lock.is_held(self.state)}
         return [subject for subject in journal.subjects() if subject.kind == "app" and subject.serves == "target" and subject.id not in moving]
 
+    def _serves_dns(self, subject: Subject) -> bool:
+        inventory = self.viewer.subjects.inventory(subject)
+        return isinstance(inventory, AppInventory) and inventory.serves_dns
+
     def _app(self, subject: Subject) -> Iterator[Finding]:
         subjects = self.viewer.subjects
         subject, name = subjects.find(subject.id), subject.name
         context, inventory = subjects.context(subject), subjects.inventory(subject)
         if not isinstance(inventory, AppInventory):
             return
+        of_names = [] if self._lacks_dns else list(_names(subject, context))
+        self._lacks_dns |= bool(of_names) and inventory.serves_dns
+        yield from of_names
         yield from _answers(subject, context)
-        yield from _names(subject, context)
         if "source" not in context.sides:
             return
         source, _ = platforms.clusters_of(inventory.platforms)
@@ -193,7 +200,8 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
     if severity in _FINDINGS:
         key, title = _FINDINGS[severity]
         remedy = result.fixes[0].text.removesuffix(":") if result.fixes else ""
-        text = f"{result.message}." + (f" Likely remedy: {remedy}." if remedy else "")
+        advice = _without_pods(context) if severity == Severity.DOWN else ""
+        text = f"{result.message}." + (advice or (f" Likely remedy: {remedy}." if remedy else ""))
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 
 
@@ -203,7 +211,16 @@ def _names(subject: Subject, context: Context) -> Iterator[Finding]:
         result = repeat_until_final(context, partial(dns_since_the_move, context), _RESTART)
     if not result.passes:
         title = f"Names no longer resolve since the move of {subject.name}"
-        yield Finding(f"{subject.id}:dns", messages.problem(subject.id, title, f"{result.message}."), is_wrong=True)
+        yield Finding(f"{subject.id}:dns", messages.problem(subject.id, title, f"{result.message}.{_without_pods(context)}"), is_wrong=True)
+
+
+def _without_pods(context: Context) -> str:
+    """The rest of a finding, if the Pods of the app are not ready."""
+    ready = pods_are_ready(context, "target")
+    if ready.passes:
+        return ""
+    can_return = "source" in context.sides and not context.migration.reached(context.subject, "reclaimed")
+    return f" On Talos, {ready.message}." + (f" Repair it there, or run `migrate rollback {arguments(context.subject)}`." if can_return else "")
 
 
 def _is_open_again(context: Context, fences: Sequence[Fence]) -> bool:

@@ -76,11 +76,13 @@ def advance_subject(rehearsal: Rehearsal, subject: str, to: str) -> bool:
     items = [item for phase in rehearsal.plan.phases for row in phase.items for item in row]
     parts = [n for n, item in enumerate(items) if item.subject == subject]
     lifecycle = kinds.lifecycle(subject.partition("/")[0], rehearsal.plan.method_of(subject), rehearsal.plan.strategy_of(subject))
+    # If everything moves at once, an app stops without the others, but starts only after them.
+    moves_alone = subject.startswith("app/") and (rehearsal.plan.all_at_once is None or lifecycle.reached(EXPORTED, to))
     for item in items[parts[0] : parts[-1]] if len(parts) > 1 else ():
         if lifecycle.reached(rehearsal.state_of(subject), to) or (item.subject == subject and lifecycle.reached(item.to, to)):
             break
-        if subject.startswith("app/") and item.subject.startswith("app/") and item.subject != subject and lifecycle.reached(EXPORTED, to):
-            continue  # if everything moves at once, an app stops without the others
+        if moves_alone and item.subject.startswith("app/") and item.subject != subject:
+            continue
         if not rehearsal.advance(item.subject, item.to):
             return False
     return rehearsal.advance(subject, to)

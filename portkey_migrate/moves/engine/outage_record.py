@@ -50,7 +50,9 @@ class OutageRecord:
             if transition.down_from and not transition.down_to:
                 self.run.journal.record_outage_end(transition.id, now)
         if (since := outages.down_since(transitions)) is not None:
-            self.run.say({"event": "up", "subject": self.run.transition.subject, "for": (now - since).total_seconds(), "wait": self.connection_wait})
+            inventory = self.run.context.inventory
+            wait = 0.0 if inventory is not None and inventory.serves_dns else self.connection_wait  # its queries have not waited
+            self.run.say({"event": "up", "subject": self.run.transition.subject, "for": (now - since).total_seconds(), "wait": wait})
 
 
 class OutageEvents:

@@ -29,6 +29,7 @@ def guard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Guard:
     app = Subject("app", "grocy", "committed", 0, serves="target")
     journal = SimpleNamespace(subjects=lambda: [app], open_transitions=list, transitions=lambda _: [])
     viewer: Any = SimpleNamespace(subjects=SimpleNamespace(journal=journal, ports=SimpleNamespace(clock=SimpleNamespace(now=lambda: NOW))))
+    viewer.subjects.inventory = lambda _: None
     return Guard(viewer, tmp_path)
 
 

@@ -188,11 +188,13 @@ def dns_since_the_move(context: Context) -> CheckResult:
 def ending_name_servers(context: Context) -> Iterator[CheckResult]:
     """A result for each moved DNS server whose address on K3s ends now. The other clients usually have the settings of this computer."""
     network = network_of(context)
-    for inventory in begun_apps(context, "routed") if network and "source" in context.sides else ():
+    if network is None or "source" not in context.sides:
+        return
+    for inventory in begun_apps(context, "routed"):
         for port in (port for port in dns_ports(inventory).values() if port.is_forwarded):
             machine = context.machine
             ending = [address for address in port.addresses if machine is None or machine.is_last_server or address == machine.address]
-            if not ending or network is None:
+            if not ending:
                 continue
             new = _address(context, port, "target") or "an address of Talos"
             asked = network.name_servers()

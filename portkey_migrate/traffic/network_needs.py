@@ -123,7 +123,8 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
         fix = "make them one app in phases/apps.yaml"
         problems.append(known_loss(context, "udp-calls", f"until both have moved, {listed(calls)} by UDP", fix))
     result = counted(problems, "no UDP of the app ends with its move", "source")
-    if context.rollback_seconds and any(port.protocol == UDP for port in inventory.open_ports):  # the first: its method has a downtime
+    has_downtime = context.rollback_seconds > 0
+    if has_downtime and any(port.protocol == UDP for port in inventory.open_ports):
         lost = "Clients that have no other DNS server resolve no name" if inventory.serves_dns else "UDP does not wait, and is lost"
         statement = f"{lost} in the downtime. {result.values.get(FOR_THE_QUESTION, '')}".rstrip()
         return result.changed(values={**result.values, FOR_THE_QUESTION: statement})

@@ -36,7 +36,8 @@ def move_works_without_the_app(context: Context) -> CheckResult:
 
 def needs_of_the_move(context: Context) -> Iterator[CheckResult]:
     network = network_of(context)
-    if network is None or context.inventory is None or not context.rollback_seconds:  # the last: its method has no downtime
+    has_downtime = context.rollback_seconds > 0
+    if network is None or context.inventory is None or not has_downtime:
         return
     if context.inventory.serves_dns:
         yield from _names(context)

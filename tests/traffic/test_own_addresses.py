@@ -202,8 +202,11 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
         ("app-needs-no-host-port", [workload("Deployment/wiki/wiki", pods={"hostNetwork": True})], "Deployment wiki uses hostNetwork"),
     ],
 )
-def test_what_cannot_be_carried_is_said(check, objects, message):
-    result = clusters_with(*objects).check(check)
+def test_what_cannot_be_carried_is_said_with_a_way_on(check, objects, message):
+    clusters = clusters_with(*objects)
+    result = clusters.check(check)
+    clusters.plan = replace(clusters.plan, accepted_losses=())
+    assert bool(clusters.check(check).fix) == bool(message)
     assert (result.verdict, message in result.message) == ("warn" if message else "ok", True), result.message
 
 

@@ -6,7 +6,7 @@ since its last step. See docs/decisions/0071.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -107,8 +107,9 @@ class _RememberingSystem:
     _systems: Mapping[str, System]
     _answers: dict[tuple[str, str, str], Any]
 
-    def __getattr__(self, method: str) -> Callable[..., Any]:
-        return partial(self._answer, method)
+    def __getattr__(self, name: str) -> Any:
+        attribute = getattr(self._systems[self._name], name)
+        return partial(self._answer, name) if callable(attribute) else attribute
 
     def can_i(self, **request: Any) -> Any:
         """The rules of our role save a request for each permission that they contain."""

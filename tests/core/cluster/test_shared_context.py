@@ -121,3 +121,8 @@ def test_workload_has_its_own_pods_and_its_orphans() -> None:
     pods, cluster = [pod("web-1-a", "web-1"), pod("web-1-b", ""), pod("api-1-a", "api-1"), pod("api-1-b", "")], Cluster()
     cluster.list = lambda *_: (pods, "9")
     assert contexts(cluster, SharedReads(all_namespaces=True))[0].pods(Ref("source", "Deployment", "a", "web")) == pods[:2]
+
+
+def test_attribute_of_a_system_is_its_value():
+    context = SharedReads(all_namespaces=False)("app/web", "", UNUSED, {"source": Cluster()}, UNUSED, UNUSED, migration=UNUSED, plan=UNUSED)
+    assert context.system("source").replicas == 1

@@ -1,10 +1,12 @@
-"""`migrate rehearse all` passes on the plan that `migrate init` writes for each world of the lab."""
+"""`migrate rehearse all`, `plan` and `preflight` work with the plan that `migrate init` writes for each world of the lab."""
+
+from itertools import product
 
 import pytest
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.support.homes import ANSWERS, answer
+from tests.support.homes import ANSWERS, answer, load
 from tests.support.lab_operator import lab_operator
 
 pytestmark = [pytest.mark.world("fork", "subprocess", "sleep"), pytest.mark.timeout(3600)]  # 29 apps on a busy computer pass the usual limit
@@ -48,3 +50,22 @@ def test_rehearsal_says_once_why_a_command_has_failed(plan, world, tmp_path):
     phase.write_text(phase.read_text().replace("your Ceph cluster", "any kind"))
     (reason,) = rehearse("all", home=plan, world=world, folder=tmp_path / "run")["reasons"]
     assert "the default StorageClass has created no volume" in reason
+
+
+def failed_previews(operator):
+    """What `plan` and `preflight` print for each subject for which they neither answer nor refuse."""
+    plan = load(operator.home)
+    failed = {}
+    for verb, subject in product(("plan", "preflight"), ("", *plan.subjects())):
+        result = operator.run_command(verb, *subject.replace("/", " ").split())
+        if result.code not in (0, 3):
+            failed[f"{verb} {subject}"] = (result.code, result.err)
+    return failed
+
+
+@pytest.mark.parametrize(
+    ("world", "strategy"), [*((world, "rolling") for world in worlds.names()), ("solo", "all-at-once"), ("portkey-start", "all-at-once")]
+)
+def test_each_subject_has_a_plan_and_a_preflight(plan, world, tmp_path):
+    with lab_operator(tmp_path / "run", world, plan) as operator:
+        assert failed_previews(operator) == {}

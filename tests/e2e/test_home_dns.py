@@ -3,6 +3,7 @@
 import json
 import re
 import socket
+import subprocess
 import time
 from contextlib import ExitStack, contextmanager
 
@@ -180,6 +181,19 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     assert socket.gethostbyname("registry.home.arpa")
 
 
+def guard_with_a_silent_resolver(case):
+    began = time.time()
+    with firewall(case, "POSTROUTING"), case.start("guard", stdout=subprocess.PIPE) as guard:
+        title = guard.stdout.readline()
+        silence = time.time() - began
+        text = " ".join(guard.stdout.read().split())
+    print(f"== first line after {silence:.0f} of {time.time() - began:.0f} s: {title}{text}")  # noqa: T201 - pytest shows it
+    assert guard.returncode == 9
+    assert title == "Names no longer resolve since the move of adfree.\n"
+    assert f"{K3S} answers no DNS query" in text
+    case.migrate("guard")
+
+
 def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_lost_name(case, stack, guest):
     case.deploy("dns-server-of-the-house.yaml", "notes.yaml")
     case.stop_users()  # they would miss their names in the downtime
@@ -195,6 +209,10 @@ def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_los
     assert case.served_by("http://adfree.home.arpa/") == "attic"
     case.migrate("advance app adfree --to committed -y")
     assert case.served_by("http://adfree.home.arpa/") == "cellar"
+
+    assert client.failures_outside(announced_downtimes(case.json("history"))["adfree"]) == []
+    guard_with_a_silent_resolver(case)
+    client = start_client(stack, guest, K3S)
 
     hosts = case.site.computer.folder / "hosts"
     hosts.write_text(hosts.read_text().replace("notes.home.arpa", "gone.home.arpa"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
@@ -58,6 +58,7 @@ class Guard:
 
     viewer: Viewer
     state: Path
+    on_new: Callable[[Finding], None] = lambda _: None  # called at once, because each further app can take a minute if names do not resolve
     new: list[Finding] = field(default_factory=list)
     is_wrong: bool = False
     checked: int = 0  # moved apps
@@ -65,25 +66,36 @@ class Guard:
     problems: list[str] = field(default_factory=list)  # messages that were not sent
     _changes: dict[str, tuple[str, str]] = field(default_factory=dict)  # as in `GuardRecord`
     _lacks_dns: bool = False  # a moved DNS server was reported, which explains the names of the other apps
+    _has_waited_for_dns: bool = False  # in vain. All apps have the same resolver, so the others do not wait for its restart again
 
     def run(self, due: Sequence[Finding]) -> None:
         """`due`: findings that need no cluster. Tells people about each finding once."""
         known = guard_file.load(self.state)
-        findings, unchecked = [*due, *self._soaks(), *self._left_down()], list[str]()
+        findings: list[Finding] = []
+        unchecked: list[str] = []
+        self.new = []
+
+        def add(found: Iterable[Finding]) -> None:
+            for finding in found:
+                findings.append(finding)
+                if finding.key not in known.told:
+                    self.new.append(finding)
+                    self.on_new(finding)
+
+        add([*due, *self._soaks(), *self._left_down()])
         for subject in sorted(self._moved_apps(), key=lambda app: not self._serves_dns(app)):
             try:
-                findings += self._app(subject)
+                add(self._app(subject))
                 self.checked += 1
             except MigrateError as error:
                 self.errors.append(error)
                 unchecked.append(f"{subject.id}:")
         try:
-            findings += self._relays()
+            add(self._relays())
         except MigrateError as error:
             self.errors += [] if type(error) in (Refused, UnfinishedMove) else [error]  # relays are not compared while an app moves
             unchecked.append(f"{REFRESH_TASK}:")
         self.is_wrong = any(finding.is_wrong for finding in findings)
-        self.new = [finding for finding in findings if finding.key not in known.told]
         unsent = self._tell()
         told = {finding.key for finding in findings if finding.message not in unsent}
         told |= {key for key in known.told if key.startswith(tuple(unchecked))}
@@ -161,7 +173,9 @@ class Guard:
         context, inventory = subjects.context(subject), subjects.inventory(subject)
         if not isinstance(inventory, AppInventory):
             return
-        of_names = [] if self._lacks_dns else list(_names(subject, context))
+        patience = 0.0 if self._has_waited_for_dns else _RESTART
+        of_names = [] if self._lacks_dns else list(_names(subject, context, patience))
+        self._has_waited_for_dns |= bool(of_names)
         self._lacks_dns |= bool(of_names) and inventory.serves_dns
         yield from of_names
         yield from _answers(subject, context)
@@ -205,10 +219,13 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
 
 
-def _names(subject: Subject, context: Context) -> Iterator[Finding]:
+def _names(subject: Subject, context: Context, patience: float) -> Iterator[Finding]:
+    """The first look counts towards `patience`, because a silent resolver takes ten seconds or more for it."""
+    began = context.clock.monotonic()
     result = dns_since_the_move(context)
-    if result.verdict == "not-yet":
-        result = repeat_until_final(context, partial(dns_since_the_move, context), _RESTART)
+    left = began + patience - context.clock.monotonic()
+    if result.verdict == "not-yet" and left > 0:
+        result = repeat_until_final(context, partial(dns_since_the_move, context), left)
     if not result.passes:
         title = f"Names no longer resolve since the move of {subject.name}"
         yield Finding(f"{subject.id}:dns", messages.problem(subject.id, title, f"{result.message}.{_without_pods(context)}"), is_wrong=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
@@ -44,6 +45,21 @@ def test_unreachable_cluster_does_not_repeat_a_message_later(guard: Guard, monke
     guard.run([])
     assert ([error.what for error in guard.errors], guard.new) == (["the target does not answer"], [])
     assert guard_file.load(guard.state) == record
+
+
+def test_finding_is_shown_before_the_next_check_begins(guard: Guard, monkeypatch: pytest.MonkeyPatch) -> None:
+    events: list[object] = []
+
+    def check(*_: object) -> Iterator[Finding]:
+        yield DOWN
+        events.append("next check")
+
+    monkeypatch.setattr(Guard, "_app", check)
+    monkeypatch.setattr(Guard, "_tell", lambda _: [])
+    guard.on_new = events.append
+    guard.run([])
+    guard.run([])
+    assert events == [DOWN, "next check", "next check"]
 
 
 def test_message_that_nobody_got_is_sent_again(guard: Guard, monkeypatch: pytest.MonkeyPatch) -> None:

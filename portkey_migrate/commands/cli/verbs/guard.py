@@ -48,10 +48,8 @@ def command(shared: SharedOptions) -> int:
         if not free:
             printing.notice(Lines(("Another `migrate guard` is running.",)))
             return 0
-        guard = Guard(viewer, shared.state_folder)
+        guard = Guard(viewer, shared.state_folder, _show_finding)
         guard.run(_announcement(shared, viewer))
-    if guard.new:
-        printing.result(Lines(tuple(line for finding in guard.new for line in (f"{finding.message.title}.", *finding.message.text.split("\n")))))
     if guard.problems:
         printing.notice(Lines(tuple(guard.problems)))
     if guard.is_wrong:
@@ -63,6 +61,13 @@ def command(shared: SharedOptions) -> int:
     if not guard.new:
         _show_on_terminal(f"{count(guard.checked, 'moved app')} checked, no problem")
     return 0
+
+
+def _show_finding(finding: Finding) -> None:
+    with suppress(OSError):  # people still have to be notified if the output is a full disk or a closed pipe
+        printing.result(Lines((f"{finding.message.title}.", *finding.message.text.split("\n"))))
+        sys.stdout.flush()
+    printing.LIVE.show()
 
 
 def _show_on_terminal(line: str) -> None:

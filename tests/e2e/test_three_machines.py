@@ -115,7 +115,7 @@ def assert_control_planes(home, *names):
 def move_the_app_without_data(home):
     close_phase(home, "platform")
     home.stack.callback(volsync.VolSync(home.target).stop)
-    home.do("advance app spread --to committed")  # before its turn, because the plan begins with vaultwarden
+    home.do("advance app spread --to committed")
     wait_for_answers_of(home, "barn", "garage")
 
 

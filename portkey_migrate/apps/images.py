@@ -24,6 +24,7 @@ from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown
 from portkey_migrate.core.steps import OnRollback, inventory_of
 from portkey_migrate.core.text import shell_word
+from portkey_migrate.systems.kube import kube_of
 
 # ---- which images run ----
 
@@ -128,6 +129,22 @@ class PinImages(TargetWorkloadStep):
             return f"{image}@{digests[name]}" if name in digests and "@" not in image and image == tags.get(name) else image
 
         return None if observed.object is None else changed_images(self.workload, observed.object, pinned)
+
+
+class PinImagesAgain(PinImages):
+    """Gives a copied workload its digests back, which its owner's `kubectl apply` or `helm upgrade` has removed before a rollback.
+
+    The role of an earlier release may only scale the workload. Then this step changes nothing, and `images-are-equal` prints the digests.
+    """
+
+    kind = "pin-images-again"
+    verbs: ClassVar[tuple[str, ...]] = ("get",)
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        fields = super().desired(observed, context)
+        if fields and not kube_of(context, "target").can_i(verb="patch", kind=self.workload, namespace=self.namespace)["allowed"]:
+            return {}
+        return fields
 
 
 class UnpinImages(PinImages):

@@ -2,8 +2,11 @@
 
 import base64
 import json
+import re
 import time
 from contextlib import contextmanager
+
+from tests.e2e.case import CASES
 
 WIKI, NOTES = "http://wiki.home.arpa/", "http://notes.home.arpa/"
 NEW_PASSWORD = "second-example"
@@ -32,6 +35,10 @@ def mount(case, claim):
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]
     patch = json.dumps({"spec": {"template": {"spec": {"volumes": volumes}}}})
     case.target.kubectl("--namespace=notes", "patch", "deployment/notes", "--type=merge", f"--patch={patch}")
+
+
+def set_image(case, image):
+    case.target.kubectl("--namespace=notes", "set", "image", "deployment/notes", f"web={image}")
 
 
 def change_claim(case, old, new):
@@ -80,9 +87,20 @@ def test_apps_return_as_they_are_now(case):
     assert "Move its files into a claim that the app had before" in case.migrate("rollback app notes -y", status=2)
     assert case.served_by(NOTES) == "cellar"
     change_claim(case, "notes-big", "notes")
+    with maintenance(case, "notes"):
+        case.target.kubectl("apply", f"--filename={CASES / 'notes.yaml'}")  # it has the tag without the digest
     case.migrate("rollback app notes -y")
 
     mount(case, "notes-big")
     assert "both-sides-are-recorded: the app on Talos does not mount claim notes" in case.migrate("advance app notes -y", status=3)
     assert case.served_by(NOTES) == "attic"
+    mount(case, "notes")
+
+    set_image(case, "registry.example/notes:2")
+    said = case.migrate("advance app notes", status=3, answer=lambda _: "y")
+    assert "images-are-equal" in said
+    assert "Continue?" not in said
+    set_image(case, re.search(r"image: (\S+)", said)[1])
+    case.migrate("advance app notes --to protected -y")
+    assert case.served_by(NOTES) == "cellar"
     assert case.faults() == []

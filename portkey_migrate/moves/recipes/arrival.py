@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from portkey_migrate.apps.images import PinImages, RestoreStrategy, UnpinImages
+from portkey_migrate.apps.images import PinImages, PinImagesAgain, RestoreStrategy, UnpinImages
 from portkey_migrate.apps.objects.copying import GiveToHelm, pins_images
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.admission import starting_members
@@ -78,9 +78,13 @@ def pin_images(inventory: AppInventory) -> list[Item]:
 
 def pin_images_again(inventory: AppInventory) -> list[Item]:
     """Before the downtime. A rollback can follow a commit, and the digest of a CronJob is known only after its first run."""
-    kinds = () if not pins_images(inventory) else BUILT_IN if inventory.deployed_by else ("CronJob",)
-    places = [(member.kind, member.namespace, member.name) for member in inventory.members if member.kind in kinds]
-    return [*pin_images(inventory), *(PinImages(*place) for place in places if "/".join(place) in inventory.objects)]
+    steps = pin_images(inventory)
+    for member in inventory.members if pins_images(inventory) else ():
+        place = member.kind, member.namespace, member.name
+        if member.kind in BUILT_IN and "/".join(place) in inventory.objects:
+            step = PinImages if inventory.deployed_by or member.kind == "CronJob" else PinImagesAgain
+            steps.append(step(*place))
+    return steps
 
 
 def compare_images(inventory: AppInventory) -> list[Item]:

@@ -106,6 +106,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *([] if inventory.installed else target.gitops.pause(inventory)),
             *platforms.check_paused(source, target),
             *arrival.pin_images_again(inventory),
+            *arrival.compare_images(inventory),
             *arrival.try_pods(inventory, "again"),
             *back_up(inventory),
             *count_and_dump(app, inventory),

@@ -3,7 +3,9 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
-from portkey_migrate.apps.images import PinImages
+import pytest
+
+from portkey_migrate.apps.images import PinImages, PinImagesAgain
 from portkey_migrate.apps.objects.copying import GiveToHelm
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
@@ -36,7 +38,8 @@ def test_cron_job_that_first_ran_after_the_preparation_gets_its_digest_before_th
     inventory = replace(inventory, members=(*inventory.members, Member("CronJob", "send", 0, "shop")), objects=("CronJob/shop/send",))
     items = stop_and_start.forward(App("shop", "handover", (), 60.0, 0.0), inventory)["quiesced"]
     step, names = PinImages("CronJob", "shop", "send"), [item.name for item in items]
-    assert names.index(step.name) < names.index("confirm") < names.index("images-are-equal")
+    assert names.index(step.name) < names.index("images-are-equal") < names.index("confirm")
+    assert "images-are-equal" in names[names.index("confirm") :]
 
     cron_job = {"spec": {"jobTemplate": {"spec": {"template": {"spec": {"containers": CONTAINERS}}}}}}
     pod = {
@@ -46,6 +49,20 @@ def test_cron_job_that_first_ran_after_the_preparation_gets_its_digest_before_th
     }
     wanted = step.desired(Observation(cron_job), context_of(cluster(cron_job, [pod]), cluster(cron_job)))
     assert list(wanted.values()) == [[{"name": "job", "image": "busybox:1.35@sha256:1"}]]
+
+
+@pytest.mark.parametrize(("may_patch", "images"), [(True, ["busybox:1.35@sha256:1"]), (False, [])])
+def test_workload_whose_owner_has_applied_its_tag_is_pinned_again_if_the_role_allows_it(monkeypatch, may_patch, images):
+    inventory = make_inventory("shop", make_image("shop", "image"))
+    inventory = replace(inventory, members=(Member("Deployment", "shop", 1, "shop"),), objects=("Deployment/shop/shop",))
+    step = PinImagesAgain("Deployment", "shop", "shop")
+    assert step in stop_and_start.forward(App("shop", "handover", (), 60.0, 0.0), inventory)["quiesced"]
+
+    monkeypatch.setattr("portkey_migrate.apps.images.running_digests", lambda *_: {"job": "sha256:1"})
+    deployment = {"spec": {"template": {"spec": {"containers": CONTAINERS}}}}
+    context = context_of(cluster(deployment), cluster(deployment, allowed=may_patch))
+    assert [containers[0]["image"] for containers in step.desired(Observation(deployment), context).values()] == images
+    assert [verb for verb, _ in step.possible_calls(context)] == ["get"]
 
 
 def test_helm_takes_the_place_of_migrate_among_the_managers():

@@ -102,7 +102,7 @@ _STEPS = (
     ("", "", "add-stand-ins remove-stand-ins return-to-stand-in stand-by-relay relay-priority bridge-to-relay end-bridge copy-policy"),
     ("", "", "keep-connections standby-policy export-policy admit-clients settle select-only-app await-traefik lead-back end-lead-back"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
-    ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images restore-strategy local-images own-images"),
+    ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
     ("", "", "udp-service udp-slice switch-udp-endpoint divert-udp restore-udp allow-sharing share-address"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address"),
     ("", "", "keep-sender end-copy end-receiver end-pull end-placeholder end-export"),

@@ -22,6 +22,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FINISH_TASK, NOWHERE, ROLLING, method_text
 from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import file, formats, lock, trust
+from portkey_migrate.journal.erased_disks import DESTROYS_K3S, K3sDisk, k3s_disk
 from portkey_migrate.journal.rows import CheckRecord, Pin, Row, Subject, Transition, recorded_method, select, when
 from portkey_migrate.journal.trials import RecordedTrial, latest_trials
 
@@ -65,6 +66,7 @@ class Snapshot:
     untrusted: str = ""  # why commands refuse this journal; "": they do not
     is_restoring: bool = False  # a restore has subjects left to compare with the clusters
     erased: frozenset[str] = frozenset()  # the nodes whose disk with K3s was overwritten
+    may_be_erased: frozenset[str] = frozenset()  # those whose installation was begun on that disk, and was not seen to end
     finish: str = ""  # `migrate finish` is "open" or "done"; "": it has not begun
     moves: Sequence[Transition] = ()  # all transitions, the oldest first, if `load` was asked for them
     states: Mapping[str, tuple[str, str | None]] = field(default_factory=dict)  # the state of each subject, and the end of its soak as it is stored
@@ -162,10 +164,13 @@ _STATES = "SELECT kind || '/' || name, state, soak_until FROM subjects"
 _MATTERS = f"""(position >= 0 OR method <> '{TRIAL}' AND (
     state NOT IN ('planned', 'pending') OR kind || '/' || name IN (SELECT subject FROM transitions WHERE ended IS NULL)
 ))"""
-_ERASED = """
-    SELECT transitions.subject FROM rows JOIN transitions ON transitions.id = rows.transition
-    WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%destroys-k3s%'
+_OVERWRITTEN_NODES = f"""
+    SELECT DISTINCT transitions.subject FROM rows JOIN transitions ON transitions.id = rows.transition
+    WHERE transitions.subject LIKE 'node/%' AND rows.attempt > 0 AND rows.item LIKE '%{DESTROYS_K3S}%'
 """
+_SINCE_LATEST_ROLLBACK = """WHERE transition IN (
+    SELECT id FROM transitions WHERE subject = ? AND id > (SELECT COALESCE(MAX(id), 0) FROM transitions WHERE subject = ? AND direction = 'back')
+)"""
 
 
 def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool = False, also: str = "") -> Snapshot | None:
@@ -201,6 +206,7 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             totals.setdefault(kind, {})[state_] = totals.get(kind, {}).get(state_, 0) + count
             if kind == "app" and serves != NOWHERE:
                 serving.setdefault(serves, {})[state_] = count
+        disks = {node: k3s_disk(select(db, Row, _SINCE_LATEST_ROLLBACK, (node, node))) for (node,) in db.execute(_OVERWRITTEN_NODES)}
         return Snapshot(
             world=meta["world"],
             lineage=meta["lineage"],
@@ -216,7 +222,8 @@ def load(state: Path, *, page: int | None = 40, past: bool = False, moves: bool 
             last=last,
             pins={pin.role: pin for pin in select(db, Pin, "ORDER BY role")},
             refused=_refusals(db, ids),
-            erased=frozenset(node for (node,) in db.execute(_ERASED)),
+            erased=frozenset(node for node, disk in disks.items() if disk is K3sDisk.ERASED),
+            may_be_erased=frozenset(node for node, disk in disks.items() if disk is K3sDisk.MAY_BE_ERASED),
             finish=_finish(db),
             past={id_: _past(db, id_) for id_, move in newest.items() if past and _is_shown(move)},
             recorded=recorded,

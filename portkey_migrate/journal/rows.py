@@ -180,6 +180,10 @@ class Transition:
             vars(self).update(method=method, found={**self.found, "strategy": ALL_AT_ONCE} if self.found else {})
 
     @property
+    def is_repetition(self) -> bool:
+        return self.direction == "forward" and self.of is not None
+
+    @property
     def purpose(self) -> Purpose | None:
         return PURPOSES.get(self.why)
 

@@ -242,7 +242,7 @@ class Journal(Queries):
         """Records a transition, all its rows and the recipe for its rollback in one commit.
 
         A rollback also ends the unfinished transition (`rolled-back`), which can be a rollback that it replaces.
-        From then on, every command completes the rollback.
+        From then on, every command completes the rollback. A transition forward with `of` repeats that one, and ends it too (`blocked`).
         """
         now = self._clock.now()
 
@@ -252,6 +252,8 @@ class Journal(Queries):
                 raise JournalUnusable(f"{subject_id} is {current.state}, not {leaves}", why="another process has changed its state")
             if direction == "back":
                 db.execute(statements.END_AS_ROLLED_BACK, {"its_subject": subject_id, "ended": when(now), "error": why})
+            elif of is not None:
+                db.execute(statements.UPDATE_OPEN_TRANSITION, {"its_id": of, "ended": when(now), "outcome": "blocked", "error": why})
             recorded = {"plan_hash": plan_hash, "found": found, "guarantee": guarantee, "of": of, "by_itself": by_itself, "why": why}
             made = self._add_transition(db, current, reaches, direction, method, begun=now, **recorded)
             db.execute(statements.UPDATE_LOCK, {"doing": f"{subject_id}, {leaves} -> {reaches}"})

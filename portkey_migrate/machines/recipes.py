@@ -16,6 +16,7 @@ from portkey_migrate.machines.k3s.hosts import DisableK3s, JoinThrough, KeepK3sS
 from portkey_migrate.machines.nodes import Cordon, DeleteNode, KeepLabelsAndTaints, RemoveEtcdMember, RestoreLabelsAndTaints
 from portkey_migrate.machines.proxmox.devices import replace_efi_disk
 from portkey_migrate.machines.proxmox.steps import CreateVm, DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
+from portkey_migrate.machines.talos.corrections import CorrectConfig
 from portkey_migrate.machines.talos.steps import ApplyConfig, LeaveEtcd, MakeSecrets, ReplaceK3s
 from portkey_migrate.systems.talos.network import main_card
 
@@ -66,8 +67,31 @@ def start_talos_iso(node: Node, machine: NodeInventory) -> list[Item]:
 
 
 def install(node: Node, machine: NodeInventory) -> list[Item]:
-    configure = ReplaceK3s(node.name) if _destroys_k3s(node, machine) else ApplyConfig(node.name)
-    return [MakeSecrets(), *start_talos_iso(node, machine), configure, Check("talos-runs-from-its-disk")]
+    return [MakeSecrets(), *start_talos_iso(node, machine), *_configure(node, machine)]
+
+
+def _configure(node: Node, machine: NodeInventory) -> list[Item]:
+    step = ReplaceK3s(node.name) if _destroys_k3s(node, machine) else ApplyConfig(node.name)
+    return [step, Check("talos-runs-from-its-disk")]
+
+
+def install_again(node: Node, machine: NodeInventory, *, runs_old_system: bool) -> list[Item]:
+    """After an installation that has failed. Days can have passed since the operator has agreed to lose the disk, so it asks again."""
+    disks = " or ".join(map(str, _erased(machine))) or "its disk"
+    values = f"the name server {node.machine.nameserver}" if node.machine.nameserver and not node.config else "the plan's values"
+    question = f"{node.name} gets its configuration again, with {values}. Talos will erase {disks}."
+    has_content = _destroys_k3s(node, machine) or any(disk.content for disk in _erased(machine))
+    return [
+        Check("talos-configuration-is-valid"),
+        Confirm(question, typed=True) if has_content else Confirm(f"{question} Continue?"),
+        *([switch_off(node), *start_talos_iso(node, machine)] if runs_old_system else []),
+        *_configure(node, machine),
+    ]
+
+
+def correct_configuration(node: Node) -> list[Item]:
+    question = f"{node.name} gets its configuration again, and may restart. That replaces any change that you have made with talosctl. Continue?"
+    return [Check("talos-configuration-is-valid"), Confirm(question), CorrectConfig(node.name), Check("talos-runs-from-its-disk")]
 
 
 def start_k3s_disk(node: Node, machine: NodeInventory, *after_talos_stops: Item) -> list[Item]:

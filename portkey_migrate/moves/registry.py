@@ -53,6 +53,7 @@ from portkey_migrate.machines.proxmox import checks as proxmox_checks
 from portkey_migrate.machines.proxmox import devices, restore, snapshots
 from portkey_migrate.machines.proxmox import steps as proxmox_steps
 from portkey_migrate.machines.talos import checks as talos_checks
+from portkey_migrate.machines.talos import corrections
 from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import steps as talos_steps
@@ -95,7 +96,7 @@ MODULES = (
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,
     proxmox_checks, devices, restore, snapshots, proxmox_steps,
-    talos_checks, talos_disks, talos_installation, talos_steps,
+    talos_checks, corrections, talos_disks, talos_installation, talos_steps,
     # moves
     leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_steps, trial_volumes,
 )  # fmt: skip

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.commands.rehearsal import lab_sockets, processes, repeated_advance, subjects
+from portkey_migrate.commands.rehearsal import lab_sockets, printed_commands, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.core.model import API_VERSION, App, Plan
@@ -115,6 +115,9 @@ class RunningRehearsal:
     before_subject: Callable[[], Any] = lambda: None  # called before the subject's own transitions
     before_rollback: Callable[[], Any] = lambda: None  # called before its rollback
     other_apps: tuple[str, ...] = ()  # other apps that the verdict includes
+    follows_advice: bool = False  # after a failure, the operator mends its cause and types the printed commands
+    dead_ends: list[str] = field(default_factory=list)  # where those commands did not lead on
+    followed: list[CommandResult] = field(default_factory=list)  # the failures after which they were typed
 
     @property
     def max_commands(self) -> int:
@@ -169,9 +172,21 @@ class RunningRehearsal:
                 continue
             if result.error.get("code") == OUTSIDE_WINDOW and self._wait_for_window(subject):
                 continue
+            if self.follows_advice and result.code in REFUSALS and self._follow_advice(result):
+                if subjects.lifecycle(subject).reached(self.state_of(subject), to):  # a printed command can go further
+                    return True
+                continue
             self.record_refusal(result)
             return False
         return True
+
+    def _follow_advice(self, failure: CommandResult) -> bool:
+        """Returns False at a dead end."""
+        first = len(self.commands) - 1
+        dead_end = printed_commands.follow(failure, self.run_command, lambda advice: self.lab.ask("mend", advice=advice))
+        self.followed += self.commands[first:]
+        self.dead_ends += [dead_end] if dead_end else []
+        return not dead_end
 
     def roll_back(self, *options: str) -> bool:
         """Runs `rollback`. Returns False if it failed."""
@@ -297,6 +312,7 @@ def apply_scenario(rehearsal: RunningRehearsal) -> bool:
     from portkey_migrate.lab.scenarios import catalog as scenarios
 
     scenario = scenarios.registry()[str(rehearsal.request.scenario)]
+    rehearsal.follows_advice = scenario.can_be_mended
     if not _is_applied_later(scenario):
         return True
     if scenario.after and not repeated_advance.advance_subject(rehearsal, rehearsal.request.subject, scenario.after):
@@ -382,7 +398,7 @@ def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]
         app["waits"] = waits_during_outages(rehearsal.commands, f"app/{app['name']}")
         app["state"] = app_with_state["state"]
     stats = rehearsal.lab.ask("stats")
-    reasons = [*judgement["reasons"], *dict.fromkeys(map(_failure_text, unexpected_failures(rehearsal)))]
+    reasons = [*judgement["reasons"], *rehearsal.dead_ends, *dict.fromkeys(map(_failure_text, unexpected_failures(rehearsal)))]
     if subject in moving and not rehearsal.blocked_by:
         reasons.append(f"{subject} has an unfinished transition")
     outcome = "blocked" if rehearsal.blocked_by and not reasons else "not-clean" if reasons else "clean"
@@ -429,4 +445,5 @@ def unexpected_failures(rehearsal: RunningRehearsal) -> list[CommandResult]:
         result
         for result in rehearsal.commands
         if result.code not in (0, -9) and result.error.get("code") != OUTSIDE_WINDOW and not (result.code in REFUSALS and rehearsal.blocked_by)
+        if result not in rehearsal.followed
     ]

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing.pages import Block, Verbatim
-from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Arrow, Lifecycle
+from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, REPEAT, Arrow, Lifecycle
 from portkey_migrate.moves.state_machines.triggers import JUMPS
 
 
@@ -51,8 +51,8 @@ def state_diagram(title: str, life: Lifecycle, current: str = "", among_steps: M
     """
     lines, boxes = [f"[*] --> {life.first}"], list[str]()
     forward = [(f"to_{arrow.dest}{'_again' if arrow.dest in arrow.sources else ''}", [arrow]) for arrow in life.arrows if arrow.trigger == ADVANCE]
-    jumps = [(f"{arrow.trigger}_to_{arrow.dest}", [arrow]) for arrow in life.arrows if arrow.trigger in JUMPS]
-    others = [arrow for arrow in life.arrows if arrow.trigger not in (ADVANCE, *JUMPS)]
+    jumps = [(f"{arrow.trigger}_to_{arrow.dest}", [arrow]) for arrow in life.arrows if arrow.trigger in (REPEAT, *JUMPS)]
+    others = [arrow for arrow in life.arrows if arrow.trigger not in (ADVANCE, REPEAT, *JUMPS)]
     back = [(f"back_to_{state}", [arrow for arrow in others if arrow.dest == state]) for state in life.states[::-1]]
     for box, arrows in (*forward, *jumps, *back):
         if not arrows:

@@ -31,6 +31,8 @@ PROGRESS = "progress"
 END_IS_KNOWN = "end_is_known"
 #: A value of a result in a rollback: what the operator has to do, although the rollback has ended.
 NEEDS_ACTION = "needs_action"
+#: A value of a result that stops the conversion of a machine: its owner can remove the cause, so no automatic rollback follows.
+OWNER_CAN_MEND = "owner_can_mend"
 
 Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 #: The key in the values of a result that names something which stays after a rollback, and which the operator has to know of.

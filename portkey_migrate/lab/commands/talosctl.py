@@ -212,7 +212,8 @@ class _Command(FileCommands):
         except ConfigError as error:
             raise TalosError(failed + rpc_error("InvalidArgument", f"configuration validation failed: {error}")) from None
         if one.config is not None:
-            raise TalosError("the lab changes no configuration of an installed machine: not built yet")
+            self.talos.reconfigure(one, config)
+            return {"stderr": "Applied configuration without a reboot\n"}
         if self.arguments.on("dry-run"):
             return {"stderr": "Dry run summary:\nNode is running in maintenance mode and does not have a config yet.\n"}
         if self.talos.disk_named(self._machine(one), config.install_disk) is not None:  # otherwise the machine tries again for ever
@@ -231,10 +232,7 @@ class _Command(FileCommands):
             raise TalosError(rpc_error("InvalidArgument", f"configuration validation failed: {error}")) from None
         if self.arguments.on("dry-run"):
             return {"stderr": "Dry run summary:\nApplied configuration without a reboot (skipped in dry-run).\n"}
-        one.config = config
-        if (disk := self.talos.disk(one)) is not None:
-            disk.content["config"] = config.documents
-        self.talos.renew_certificates(one)
+        self.talos.reconfigure(one, config)
         return {"stderr": "Applied configuration without a reboot\n"}
 
     def bootstrap_(self) -> Result:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.lab import copies
 from portkey_migrate.lab.connection.frames import Frame, Header
 from portkey_migrate.lab.faults import FAULTS, PlannedFault
+from portkey_migrate.lab.machines import person
 from portkey_migrate.lab.scenarios import catalog as scenarios
 from portkey_migrate.lab.verdict import fingerprint, judge
 
@@ -79,6 +80,9 @@ class _Requests:
 
     def do_scenario(self, name: str, app: str = "") -> None:
         scenarios.apply(self.world, name, app)
+
+    def do_mend(self, advice: str) -> None:
+        person.mend(self.world, advice)
 
     def do_faults(self, planned: list[Header], lands_after: str = "") -> None:
         self.world.faults.planned = [PlannedFault(one["kind"], one["nth"]) for one in planned]

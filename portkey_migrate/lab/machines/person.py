@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from portkey_migrate.lab.initial_objects import INITIAL_WRITER, create_missing, create_storage
+from portkey_migrate.lab.machines import talos
 from portkey_migrate.lab.machines.machine import ISO
 from portkey_migrate.lab.storage.volumes import DRIVER
 from portkey_migrate.lab.world import Simulation
@@ -40,6 +41,8 @@ class ScriptedAnswers:
 _OFF = re.compile(r"Switch (\S+) off")
 _FROM_ISO = re.compile(r"Start (\S+) from the Talos ISO")
 _FROM_DISK = re.compile(r"start it from its K3s disk")
+_SCREEN = re.compile(r"look at the screen of (\S+)\.")
+_BOOT_ORDER = re.compile(r"put the disk with Talos first in the boot order of (\S+),")
 _FLUX = re.compile(r"Does Flux on Talos have your GitRepository")
 _CEPH = re.compile(r"Can Pods on Talos use volumes of your Ceph cluster")
 _REVISION = re.compile(r"Do these Applications on Talos follow a revision .*: (.*)\?")
@@ -71,6 +74,21 @@ def act(world: Simulation, question: str) -> None:
         for pattern in dns.records:
             dns.point(pattern, next(iter(ingress.addresses(world)), dns.records[pattern]))
         world.environment.users.update(world)
+
+
+def mend(world: Simulation, advice: str) -> None:
+    """Does at the machines what the advice of a failed command asks for, and nothing else."""
+    machines = world.machines
+    for name in _BOOT_ORDER.findall(advice):
+        machine = machines.machines[name]
+        machines.power_off(name, clean=True)
+        machine.boots[:0] = [volume for volume, disk in machine.disks.items() if disk.system == talos.NAME]
+        machines.power_on(name)
+    for name in _SCREEN.findall(advice):
+        machine = machines.machines[name]
+        machines.power_off(name, clean=False)
+        machine.boots_next = "" if any(disk.system for disk in machine.disks.values()) else ISO
+        machines.power_on(name)
 
 
 def _connect_ceph(world: Simulation, *, with_snapshots: bool) -> None:

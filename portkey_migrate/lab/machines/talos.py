@@ -4,8 +4,8 @@ A control plane waits until one of them is bootstrapped. The others then join it
 although Talos is on a disk halts.
 
 Reproduces facts/talos#bootstrap-once, facts/talos#joining, facts/talos#the-iso, facts/talos#an-address-of-its-own,
-facts/talos#stages-of-a-machine, facts/talos#a-worker-before-the-bootstrap, facts/talos#removing-a-member, facts/talos#a-second-virtual-address
-and facts/simplifications#machines.
+facts/talos#stages-of-a-machine, facts/talos#a-worker-before-the-bootstrap, facts/talos#removing-a-member, facts/talos#a-second-virtual-address,
+facts/talos#a-failed-installation and facts/simplifications#machines.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any
 
 from portkey_migrate.lab.machines import etcd as etcd_members
@@ -33,6 +34,15 @@ _JOIN_TIMEOUT = 1800.0
 _ETCD_DOWNLOAD = 8.0  # seconds from the reply to a bootstrap until etcd has data
 _VIP_LEASE = 60.0
 _API_STOPS, _API_IS_BACK = 15.0, 55.0  # seconds after its certificates have changed
+
+
+class Mishap(Enum):
+    """What can happen to an installation or to a bootstrap."""
+
+    FAILED_DOWNLOAD = auto()  # the disk is as it was
+    FAILED_WRITE = auto()  # the disk has no system
+    STICK_IS_IN = auto()  # the machine starts the ISO again
+    POWER_CUT_IN_BOOTSTRAP = auto()
 
 
 @dataclass
@@ -81,6 +91,7 @@ class Talos:
     stopped_disks: dict[str, StoppedDisk] = field(default_factory=dict)  # by volume
     stuck_learners: bool = False  # learners never catch up with the leader
     is_lost_after_installation: bool = False  # machines do not come back after it
+    mishaps: dict[str, set[Mishap]] = field(default_factory=dict)  # by machine; each happens once
     refuses_pods: bool = False  # control planes accept no Pods, whatever their configuration says
 
     # ---- where things are ----
@@ -185,11 +196,26 @@ class Talos:
         one.stage, one.config = "installing", config
         self._later(self.world.latency("talos-install", one.machine), self.finish_installation, one, config)
 
+    def reconfigure(self, one: Running, config: Config) -> None:
+        """An installed machine uses and stores another configuration."""
+        one.config = config
+        if (disk := self.disk(one)) is not None:
+            disk.content["config"] = config.documents
+        if (cluster := self.cluster_of(one)) is not None and cluster.started:
+            self.renew_certificates(one)
+
     def finish_installation(self, one: Running, config: Config) -> None:
         computer = self.world.machines.machines[one.machine]
         disk = self.disk_named(computer, config.install_disk)
         assert disk is not None  # noqa: S101 (no installation begins without it)
-        disk.system, disk.content = NAME, {"config": config.documents}
+        if self._happens(Mishap.FAILED_WRITE, one):
+            disk.system = ""
+            disk.content = {}
+        elif not self._happens(Mishap.FAILED_DOWNLOAD, one):
+            disk.system = NAME
+            disk.content = {"config": config.documents}
+        if self._happens(Mishap.STICK_IS_IN, one):
+            computer.boots_next = ISO
         if self.is_lost_after_installation:
             self.stop(computer, clean=True)
             computer.running = ""
@@ -203,6 +229,10 @@ class Talos:
         config, disk = one.config, self.disk(one)
         assert config is not None  # noqa: S101 (a machine in maintenance mode refuses the request)
         assert disk is not None  # noqa: S101 (a configured machine runs from its disk)
+        if self._happens(Mishap.POWER_CUT_IN_BOOTSTRAP, one):
+            one.stage = "running"
+            self.world.schedule(self.world.now + _ETCD_DOWNLOAD / 2, self.reboot, one.machine)
+            return
         cluster = Cluster(self._new_name(), str(config.cluster.get("id")), etcd_members.Cluster(self.world.rng(f"etcd/{len(self.clusters)}")))
         member = cluster.etcd.bootstrap(self.world.now, config.hostname, self._peer_url(one))
         self.clusters.append(cluster)
@@ -356,6 +386,11 @@ class Talos:
         self.world.schedule(self.world.now + _VIP_INTERVAL, self.alternate, address, second, first)
 
     # ---- private ----
+
+    def _happens(self, mishap: Mishap, one: Running) -> bool:
+        ahead = self.mishaps.get(one.machine, set())
+        self.mishaps[one.machine] = ahead - {mishap}
+        return mishap in ahead
 
     def _peer_url(self, one: Running) -> str:
         return f"https://{self.addresses(one)[0]}:2380"

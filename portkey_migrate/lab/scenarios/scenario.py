@@ -29,6 +29,7 @@ class Scenario:
     strategy: str = ""  # with which they can meet it; "": any
     needs: tuple[app_facts.Feature, ...] = ()  # what an app must have, or the scenario changes nothing for it
     passes: bool = False  # no check has to refuse: the move succeeds, or is rolled back automatically
+    can_be_mended: bool = False  # a command stops, and its advice and its next commands have to lead to an end
 
 
 def scenario(
@@ -40,11 +41,14 @@ def scenario(
     strategy: str = "",
     needs: tuple[app_facts.Feature, ...] = (),
     passes: bool = False,
+    can_be_mended: bool = False,
 ) -> Callable[[Change], Scenario]:
     """Turns a function into a scenario. Its name with hyphens is the scenario's name, and the first line of its docstring is the summary."""
 
     def declare(change: Change) -> Scenario:
         summary = (inspect.getdoc(change) or "").partition("\n")[0]
-        return Scenario(change.__name__.replace("_", "-"), summary, change, after, then, subject, methods, strategy, needs, passes)
+        return Scenario(
+            change.__name__.replace("_", "-"), summary, change, after, then, subject, methods, strategy, needs, passes or can_be_mended, can_be_mended
+        )
 
     return declare

@@ -10,6 +10,7 @@ from typing import Any
 from portkey_migrate.lab.calls import Result
 from portkey_migrate.lab.commands.talosctl import talosctl
 from portkey_migrate.lab.initial_objects import make
+from portkey_migrate.lab.machines.talos import Mishap
 from portkey_migrate.lab.scenarios.scenario import scenario
 from portkey_migrate.lab.world import Simulation
 
@@ -42,6 +43,51 @@ def _create_volume(world: Simulation, node: str) -> None:
     }
     volume = {"kind": "PersistentVolume", "metadata": {"name": f"recordings-{node}"}, "spec": spec}
     make(world, "target", volume)
+
+
+@scenario(subject="node", can_be_mended=True)
+def installation_fails(world: Simulation, node: str) -> None:
+    """The first installation fails before it writes to the disk.
+
+    The machine starts its old system again, and a VM the ISO (facts/talos#a-failed-installation).
+    """
+    world.talos.mishaps[node] = {Mishap.FAILED_DOWNLOAD}
+
+
+@scenario(subject="node", can_be_mended=True)
+def configuration_lost(world: Simulation, node: str) -> None:
+    """The first installation fails, and the machine is in maintenance again.
+
+    The stick is still in, and the disk is whole (facts/talos#a-failed-installation).
+    """
+    world.talos.mishaps[node] = {Mishap.FAILED_DOWNLOAD, Mishap.STICK_IS_IN}
+
+
+@scenario(subject="node", can_be_mended=True)
+def installation_breaks_off(world: Simulation, node: str) -> None:
+    """The first installation erases the disk, and then fails.
+
+    The machine finds no system (facts/talos#a-failed-installation).
+    """
+    world.talos.mishaps[node] = {Mishap.FAILED_WRITE}
+
+
+@scenario(subject="node", can_be_mended=True)
+def iso_starts_again(world: Simulation, node: str) -> None:
+    """After the installation, the machine starts the ISO again.
+
+    That halts, because Talos is on a disk (facts/talos#the-iso).
+    """
+    world.talos.mishaps[node] = {Mishap.STICK_IS_IN}
+
+
+@scenario(subject="node", can_be_mended=True)
+def power_cut_in_bootstrap(world: Simulation, node: str) -> None:
+    """The machine restarts after it has accepted the bootstrap.
+
+    Its etcd has no data yet (facts/talos#bootstrap-once).
+    """
+    world.talos.mishaps[node] = {Mishap.POWER_CUT_IN_BOOTSTRAP}
 
 
 @scenario(subject="node")

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import partial, wraps
 from typing import Any
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import addresses_of
 from portkey_migrate.apps.workloads.live_entries import live_entries
-from portkey_migrate.core.checks import check
+from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.programs import running_programs
@@ -24,6 +25,7 @@ from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     CONTROL_PLANE_LABEL,
     address_of,
+    awaited_machines,
     control_plane_addresses,
     control_plane_nodes,
     control_planes,
@@ -33,9 +35,11 @@ from portkey_migrate.machines.talos.discovery import (
     hardware_of,
     mac_of,
     prefixed_address,
+    sent_configuration,
     talosctl_line,
     waits_for_bootstrap,
 )
+from portkey_migrate.machines.talos.running_system import MACHINES, while_talos_runs
 from portkey_migrate.machines.talos.steps import pins_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.secret import is_masked
@@ -46,7 +50,6 @@ from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.systems.talos.talosctl import download
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
-_MACHINES = Ref("talos", "Machine", "", "")
 _ETCD_SIZE, _SHOWN = 3, 8
 _STARTED = ("booting", "running")  # a control plane is `booting` until it is a member of etcd (facts/talos#stages-of-a-machine)
 _KUBE_VIP_ADDRESS = ("address", "vip_address")  # of newer and of older versions (facts/k3s#the-address-of-the-api-server)
@@ -58,6 +61,16 @@ def _machine(context: Context) -> tuple[str, str]:
         return context.node.name, address_of(context, context.node)
     first = first_control_plane(context)
     return first.name, first.namespace
+
+
+def _needs_talos(look: CheckFunction) -> CheckFunction:
+    """For a check that waits for machines which have their configuration."""
+
+    @wraps(look)
+    def look_while_talos_runs(context: Context) -> CheckResult:
+        return while_talos_runs(context, awaited_machines(context), partial(look, context))
+
+    return look_while_talos_runs
 
 
 # ---- before anything is installed ----
@@ -141,7 +154,7 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
         fix = Fix(to_copy=talosctl_line(context, address, "get", "machinestatus"))
         return block(f"{name} ({address}) has a configuration already", fix, **values)
     if machine["stage"] != "maintenance":
-        return not_yet(f"{name} ({address}) {state_of(machine)}", watch=_MACHINES, waits_for="the machine to start from the ISO", **values)
+        return not_yet(f"{name} ({address}) {state_of(machine)}", watch=MACHINES, waits_for="the machine to start from the ISO", **values)
     macs = talos_of(context).macs(address)
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
@@ -162,8 +175,9 @@ def install_disk_is_known(context: Context) -> CheckResult:
         disks, name = disks_to_erase(context, context.node)
     except Blocked as error:
         return block(error.what, error.advice, cluster="talos")
-    sent = context.changes.get(f"apply-config:{context.node.name}")
-    recorded = value_at(sent.sent_only, "setup.disk") if sent is not None and not context.node.config else None
+    sent = sent_configuration(context, context.node)
+    is_sent_again = sent.get("move", context.key) == context.key and not context.node.config
+    recorded = value_at(sent, "setup.disk") if is_sent_again else None
     if recorded and recorded not in (disks[0].name, *disks[0].links):
         why = f"the recorded configuration names {recorded}, and the disk for Talos is {disks[0]}"
         return block(why, Fix(to_copy=f"migrate rollback node {context.node.name}"), cluster="talos")
@@ -171,6 +185,7 @@ def install_disk_is_known(context: Context) -> CheckResult:
 
 
 @check(scenario="talos-not-installed", reads=("talos",), timeout=_INSTALL, sources="facts/talos#stages-of-a-machine")
+@_needs_talos
 def talos_runs_from_its_disk(context: Context) -> CheckResult:
     """Talos is installed on the machine, and has started from its disk and not from the ISO."""
     name, address = _machine(context)
@@ -179,14 +194,15 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
     machine = talos_of(context).machine(address)
     values = {"value": machine["stage"], "threshold": " or ".join(_STARTED), "address": address, "cluster": "talos"}
     if not machine["configured"] or machine["stage"] not in _STARTED:
-        return not_yet(f"{name} {state_of(machine)}", watch=_MACHINES, waits_for="Talos to be installed", **values)
+        return not_yet(f"{name} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed", **values)
     disk = talos_of(context).system_disk(address)
     if not disk:
-        return not_yet(f"{name} still runs from the ISO", watch=_MACHINES, waits_for="Talos to start from its disk", **values)
+        return not_yet(f"{name} still runs from the ISO", watch=MACHINES, waits_for="Talos to start from its disk", **values)
     return ok(f"{name} runs Talos from {disk}", disk=disk, **values)
 
 
 @check(scenario="target-node-not-ready", reads=("target", "talos"), timeout=_INSTALL, sources="facts/talos#joining")
+@_needs_talos
 def node_has_joined(context: Context) -> CheckResult:
     """The node is Ready in the new cluster under its planned name, and Talos has started. A control plane is ready, and votes in etcd."""
     name, address = _machine(context)
@@ -206,12 +222,12 @@ def node_has_joined(context: Context) -> CheckResult:
         members = {one["name"]: one["learner"] for one in talos_of(context).members(address)}
         if members.get(name, True):
             state = "is still a learner of etcd" if name in members else "is no member of etcd"
-            return not_yet(f"{name} {state}", watch=_MACHINES, waits_for="etcd to make it a full member", **values)
+            return not_yet(f"{name} {state}", watch=MACHINES, waits_for="etcd to make it a full member", **values)
     machine = talos_of(context).machine(address)
     # The Node of a control plane can be Ready before its API server runs, and before it has its role (facts/talos#joining).
     if machine["stage"] != "running" or (is_control_plane and not (machine["ready"] and has_role)):
         state = state_of(machine) if machine["stage"] != "running" else "is not ready in Talos" if has_role else f"lacks {CONTROL_PLANE_LABEL}"
-        return _with_waiting_services(context, not_yet(f"{name} {state}", watch=_MACHINES, waits_for="Talos to start all its services", **values))
+        return _with_waiting_services(context, not_yet(f"{name} {state}", watch=MACHINES, waits_for="Talos to start all its services", **values))
     if address not in (reported := addresses_of(node)):
         fix = "unless that is intended, set machine.kubelet.nodeIP.validSubnets in its configuration"
         return warn(f"{name} has joined with the address {', '.join(reported)}, not {address}", fix, **values)
@@ -248,6 +264,7 @@ def talos_is_not_bootstrapped(context: Context) -> CheckResult:
 
 
 @check(scenario="talos-member-down", reads=("talos",), timeout=600.0, sources="facts/talos#bootstrap-once")
+@_needs_talos
 def talos_is_bootstrapped(context: Context) -> CheckResult:
     """The etcd of Talos has a full member, so that other control planes can join it."""
     if context.node is not None and not context.has_target:
@@ -257,11 +274,12 @@ def talos_is_bootstrapped(context: Context) -> CheckResult:
     full = [one["name"] for one in members if not one["learner"]]
     values = {"value": len(full), "threshold": 1, "cluster": "talos"}
     if not full:
-        return not_yet(f"etcd on {first.name} has no member yet", watch=_MACHINES, waits_for="etcd to start", **values)
+        return not_yet(f"etcd on {first.name} has no member yet", watch=MACHINES, waits_for="etcd to start", **values)
     return ok(f"members of etcd: {', '.join(full)}", **values)
 
 
 @check(scenario="target-api-down", reads=("target",), timeout=900.0, sources="facts/talos#an-address-of-its-own")
+@_needs_talos
 def target_api_answers(context: Context) -> CheckResult:
     """The API server of the new cluster answers at its virtual address."""
     created = pins_of(context).created()
@@ -275,7 +293,8 @@ def target_is_unused(context: Context) -> CheckResult:
         return ok("the target does not exist", cluster="target")
     plan, first = context.plan, context.changes.get("bootstrap-etcd")
     kept = {first.ref.name} if first is not None else set[str]()
-    apps = [name for name in plan.apps if context.migration.reached(f"app/{name}", "prepared")]
+    on_talos = "prepared" if plan.all_at_once is None else "started"
+    apps = [name for name in plan.apps if context.migration.reached(f"app/{name}", on_talos)]
     try:
         nodes = {str(one["metadata"]["name"]) for one in context.list("target", "Node")}
     except Unreachable:  # its last machine may be gone

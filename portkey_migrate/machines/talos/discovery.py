@@ -16,7 +16,7 @@ from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import AppInventory, Node, NodeInventory, Ref
+from portkey_migrate.core.model import AppInventory, Fields, Node, NodeInventory, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s import hardware
@@ -121,6 +121,12 @@ def mac_of(context: Context, node: Node) -> str:
     return str(vm.get("mac") or node.mac).lower()
 
 
+def sent_configuration(context: Context, node: Node) -> Fields:
+    """What the latest configuration of the subject's machine was made from. It is empty if none was sent."""
+    change = context.changes.get(f"apply-config:{node.name}")
+    return change.sent_only if change is not None else {}
+
+
 def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
     """The disks of a machine in maintenance that its installation may erase, and the name for its configuration.
 
@@ -128,6 +134,8 @@ def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
     """
     now = talos_of(context).disks(address_of(context, node))
     own = install_disk.own_install(node, context.plan.home)
+    begun = value_at(sent_configuration(context, node), "setup.disk")
+    now = [replace(disk, content=()) if begun in disk.links else disk for disk in now]  # a failed installation can have left partitions
     agreed = _agreed_disks(context, node, now)
     disks = agreed if own is None and agreed else install_disk.named(now, node, own)
     if other := next((disk for disk in disks if disk.content and disk not in agreed), None):
@@ -161,6 +169,11 @@ def control_planes(context: Context) -> list[Ref]:
         for node in context.plan.nodes.values()
         if node.becomes == CONTROL_PLANE and context.migration.reached(f"node/{node.name}", "installed")
     ]
+
+
+def awaited_machines(context: Context) -> list[Node]:
+    """The subject's machine. A task waits for the control planes."""
+    return [context.node] if context.node is not None else [context.plan.nodes[etcd.name] for etcd in control_planes(context)]
 
 
 def first_control_plane(context: Context) -> Ref:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
+from functools import partial
 from typing import ClassVar, Protocol, cast
 
 from portkey_migrate.core.cluster.context import Context
@@ -15,12 +16,13 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
-from portkey_migrate.core.model.results import CheckResult, not_yet, ok
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     address_of,
+    awaited_machines,
     control_planes,
     disks_to_erase,
     first_control_plane,
@@ -31,6 +33,7 @@ from portkey_migrate.machines.talos.discovery import (
     running_control_planes,
     waits_for_bootstrap,
 )
+from portkey_migrate.machines.talos.running_system import MACHINES, old_system, while_talos_runs
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
 
@@ -75,7 +78,7 @@ class ApplyConfig(TalosStep):
     kind = "talos-config"
     name_format = "apply-config:{node}"
     verbs: ClassVar[tuple[str, ...]] = ("patch",)
-    timeout = 1800.0  # the machine downloads the installer image, and does not answer until it has restarted
+    timeout = 1800.0  # the machine downloads the installer image, and may not answer until it has restarted
     required_checks = ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit", "talos-gets-the-time")
     node: str = ""
 
@@ -85,7 +88,12 @@ class ApplyConfig(TalosStep):
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         if attempted and self._has_fallen_silent(ref.namespace, context):
             return Observation({"configured": True, "stage": "absent"}, "absent", ref.namespace)
-        return context.get(ref)
+        try:
+            return context.get(ref)
+        except Unreachable:
+            if old_system(context, planned_node(context, self.node)) is None:
+                raise
+            raise Unreachable(f"{self.node} runs its old system. Restart it, and choose the Talos ISO in its boot menu") from None
 
     def _has_fallen_silent(self, address: str, context: Context) -> bool:
         """Whether a worker has left maintenance and cannot answer yet. It is asked twice, because one reply can be lost."""
@@ -112,19 +120,23 @@ class ApplyConfig(TalosStep):
             disk = ""
         setup = Setup.of(node, context.plan, address=prefixed, mac=mac_of(context, node), disk=disk, hardware=hardware_of(context, node))
         asked = talos_of(context).time(address)["servers"]  # the fixed address ends DHCP, which may have named them
-        return {"setup": asdict(replace(setup, time_servers=(*setup.time_servers, *asked)))}
+        setup = replace(setup, time_servers=(*setup.time_servers, *asked))
+        return {"setup": asdict(setup), "files": talos_of(context).digest_of_files(setup), "move": context.key}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
+        return while_talos_runs(context, [planned_node(context, self.node)], partial(self._has_configuration, change, context))
+
+    def _has_configuration(self, change: Change, context: Context) -> CheckResult:
         machine = talos_of(context).machine(change.ref.namespace)
         if machine["configured"]:
             return ok(f"{self.node} has its configuration", stage=machine["stage"])
         if self._has_fallen_silent(change.ref.namespace, context):
             return ok(f"{self.node} has left maintenance, and answers after the bootstrap", stage="absent")
-        return not_yet(f"{self.node} {state_of(machine)}", watch=Ref("talos", "Machine", "", ""), waits_for="Talos to be installed")
+        return not_yet(f"{self.node} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed")
 
 
 class ReplaceK3s(ApplyConfig):
-    """The same for a disk that K3s or its system needs. Talos overwrites it."""
+    """The same for a disk that K3s or its system needs. Talos overwrites it, unless the installation fails before (`journal/erased_disks.py`)."""
 
     kind = "talos-config-over-k3s"
     on_rollback = OnRollback.IMPOSSIBLE
@@ -148,8 +160,17 @@ class Bootstrap(TalosStep):
         return Observation(_EXISTS, ref.namespace, ref.namespace) if is_accepted else context.get(ref)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
+        return while_talos_runs(context, awaited_machines(context), partial(self._has_data, change, context))
+
+    def _has_data(self, change: Change, context: Context) -> CheckResult:
+        """A machine forgets a bootstrap if it restarts before etcd has data. Its stage is then `booting` again."""
+        stages = context.observations.setdefault(f"stages since the bootstrap of {context.key}", set())
+        stage = talos_of(context).machine(change.ref.namespace)["stage"]
+        stages.add(stage)
         if (result := super().verify(change, context)).passes:
             return result
+        if stage == "booting" and "running" in stages:
+            return block(f"{change.ref.name} has restarted before etcd had data, so it needs another bootstrap")
         service = talos_of(context).etcd_service(change.ref.namespace)
         return result.changed(message=f"etcd on {change.ref.name} has no data yet ({service['state']}: {service['event']})")
 
@@ -235,7 +256,7 @@ class LeaveEtcd(TalosStep):
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.compare(self.observe(change.ref, context, attempted=True)) == "after":
             return ok()
-        return not_yet(f"{self.node} is still a member of etcd", watch=Ref("talos", "Machine", "", ""), waits_for="etcd to remove it")
+        return not_yet(f"{self.node} is still a member of etcd", watch=MACHINES, waits_for="etcd to remove it")
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return f"apply-config:{self.node}" in recorded_changes

@@ -81,7 +81,7 @@ class MoveHooks(Hooks):
 
     def _statements_of_checks(self) -> list[str]:
         """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""
-        if self.transition.direction != "forward":
+        if self.transition.direction != "forward" or self.transition.is_repetition:
             return []
         journal = self.subjects.journal
         results = [*(record.result for record in journal.entry_checks(self.subject.id)), *(row.result for row in journal.rows(self.transition.id))]
@@ -141,7 +141,7 @@ class Execution:
         """Refuses to advance while users of another app are down, and to begin a cutover while any other move is unfinished, except a commit."""
         moves = unfinished(self.subjects)
         other_moves = [move for move in moves if move.subject.id not in self._moving and not move.is_commit]
-        down = any(move.subject.id == subject.id and move.down_since for move in moves)
+        down = outages.is_down(self.subjects.journal.transitions(subject.id))
         life = self.subjects.full_lifecycle(subject)
         begins_cutover = bool(goal) and not life.is_past_prepared(subject.state) and life.is_past_prepared(goal)
         if other_moves and not down and (other_moves[0].down_since or begins_cutover):

@@ -16,9 +16,12 @@ from portkey_migrate.core.errors import (  # fmt: skip
 from portkey_migrate.core.hints import CommitOfTalosFolder, Hint, arguments
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.machines.talos.steps import BOOTSTRAP
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.copies_back import cannot_keep, copy_back, may_keep_in_volume, replication_back
+from portkey_migrate.moves.rollback.k3s_disks import final_step, k3s_disk_of
 from portkey_migrate.moves.rollback.rows import place_of_data
 from portkey_migrate.moves.rollback.waivers import KEEP_IN_VOLUME, OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY
 from portkey_migrate.moves.rollback.without_talos import needs_talos
@@ -37,6 +40,8 @@ def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -
     if subject.method == GIT_TAKES_OVER:  # its checks need its steps, so `preflight` runs none of them
         first = [Hint("migrate git")] if error.result is not None and any(isinstance(fix, CommitOfTalosFolder) for fix in error.result.fixes) else []
         hints = [*first, Hint(again, "after that fix")]
+    elif subject.state == "installed" or subject.method == BOOTSTRAP:  # they wait for machines, which `preflight` does not
+        hints = [Hint("migrate advance", "after that fix")]
     return Blocked(error.what, why=why, safe=safe, hint=hints, check=error.check or error.step, result=error.result)
 
 
@@ -57,8 +62,21 @@ def parked(subjects: Subjects, transition: Transition | None, subject: Subject, 
         safe = place_of_data([row for _, row in subjects.started_rows(subject, subjects.full_lifecycle(subject).rollback_state)])
     step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
     what, why = f"{subject.id} has stopped in {step}: {error.what}", "; ".join(filter(None, (more, error.why)))
-    hints = Hint(f"migrate advance {arguments(subject.id)}", "tries again"), f"migrate rollback {arguments(subject.id)}"
+    hints = _ways_on_and_back(subjects, subject)
     return NeedsOperator(what, why=why, safe=safe, hint=hints, failed=error, move=_as_recorded(subjects, subject.id, transition))
+
+
+def _ways_on_and_back(subjects: Subjects, subject: Subject) -> list[Hint]:
+    """Only commands that can work. A machine's next state can need a task, and after the end of K3s the apps of one evening return together."""
+    own = arguments(subject.id)
+    nodes = [subjects.find(f"node/{name}") for name in subjects.plan.nodes]
+    is_evening = subjects.plan.all_at_once is not None and any(map(subjects.recorded_method, nodes))
+    again = Hint("migrate advance" if is_evening or subject.kind == "node" else f"migrate advance {own}", "tries again")
+    returning = nodes if is_evening else [subject]
+    if any(final_step(subjects, other, subjects.full_lifecycle(other).rollback_state) for other in returning):
+        return [again]
+    is_in_doubt = any(k3s_disk_of(subjects, other) is K3sDisk.MAY_BE_ERASED for other in returning)
+    return [again, Hint(f"migrate rollback {'all' if is_evening else own}", "if the disk with K3s is whole" if is_in_doubt else "")]
 
 
 def waivers_to_offer(subjects: Subjects, back: Transition, context: Context, error: MigrateError) -> list[Hint]:

@@ -25,6 +25,7 @@ from portkey_migrate.moves.engine.entry_checks import fix_comment
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.unfinished import Unfinished, unfinished
+from portkey_migrate.moves.rollback.k3s_disks import final_step, prove_k3s_disk
 from portkey_migrate.moves.rollback.question import lost_writes_warning, question_about_all
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips
@@ -303,14 +304,16 @@ class Phases:
         for subject in (self.subjects.find(listed_subject.id) for listed_subject in subjects):
             life = self.subjects.full_lifecycle(subject)
             first = life.first
-            if step := self.subjects.step_without_undo(subject, first):
-                raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate status")
+            if step := final_step(self.subjects, subject, first):
+                raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate advance")
             to_states = states_to_roll_back_to(life, subject, self.journal.open_transition(subject.id), first)
             refuse_rollback_that_skips(self.subjects, subject, to_states)
             undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})
         warning = lost_writes_warning(self.subjects)
         question = question_about_all([subject.id for subject in subjects], [*undone.values()], warning)
         ask(self.transitions.subjects, question, f"migrate rollback {what}", typed=bool(warning))
+        for subject in subjects:
+            prove_k3s_disk(self.subjects, self.subjects.find(subject.id), self.transitions.say, f"migrate rollback {what}")
 
 
 def _waiting_for_talos(id_: str, lines: Sequence[str], left: str) -> Outcome:

@@ -25,6 +25,7 @@ from portkey_migrate.core.errors import (  # fmt: skip
 from portkey_migrate.core.events import EventHandler, StateLine
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.model.results import OWNER_CAN_MEND
 from portkey_migrate.core.model.tasks import ADOPTED, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
@@ -36,6 +37,7 @@ from portkey_migrate.moves.engine import failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.engine.planned_trial import try_before_downtime
 from portkey_migrate.moves.engine.questions import rollback_keeps
+from portkey_migrate.moves.engine.repetitions import repetitions_before
 from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
 from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -47,6 +49,7 @@ from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, 
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
+from portkey_migrate.moves.triggers.repeat import Repeat
 from portkey_migrate.moves.triggers.trial import AdvanceAfterTrial
 from portkey_migrate.moves.triggers.without_steps import Resolve
 
@@ -103,9 +106,9 @@ class Transitions:
             return self._rolled_back(id_, self._resume_rollback(subject, open_))
         if undone := self._undone_by_operator(subject):
             return self._roll_back_undone(subject, undone)
+        self._repeat_what_has_not_held(subject)
         if open_ is not None:
-            self.execution.refuse_while_others_unfinished(subject)
-            self._resume(subject, open_)
+            self._resume(subject)
             subject = self.subjects.find(id_)
             if to is None and (subject.state in life.gates or subject.state == limit):
                 return self._at_gate(subject)
@@ -127,6 +130,10 @@ class Transitions:
             subject = self.subjects.find(id_)
         trial = self.subjects.journal.latest_trials().get(id_) if is_tried else None
         return replace(self._at_gate(subject), details={"trial": trial.document()} if trial is not None else {})
+
+    def _repeat_what_has_not_held(self, subject: Subject) -> None:
+        for repeated, dest, items, why in repetitions_before(self.subjects, subject, self.say):
+            Repeat(self.subjects.lifecycle(repeated), repeated, dest, self.execution, self.fail, dest, items, why).fire()
 
     def _report_changed_method(self, subject: Subject) -> None:
         """A method that was changed in the plan takes effect when the subject is back at its first state. Until then the operator is told."""
@@ -302,7 +309,11 @@ class Transitions:
             raise refusal
         self._roll_back_failed(subject, refusal)  # an app must not stay between two gates
 
-    def _resume(self, subject: Subject, transition: Transition) -> None:
+    def _resume(self, subject: Subject) -> None:
+        transition = self.subjects.journal.open_transition(subject.id)
+        if transition is None:  # a repetition has replaced it
+            return
+        self.execution.refuse_while_others_unfinished(subject)
         rows = self.subjects.journal.rows(transition.id)
         resume = Resume(self.subjects.lifecycle(subject), subject, transition.reaches, self.execution, self.fail, transition, rows)
         self.say(resumed_event(transition, rows))
@@ -315,12 +326,14 @@ class Transitions:
     def fail(self, transition: Transition, subject: Subject, error: MigrateError) -> NoReturn:
         """Ends a failed transition: refused if nothing was sent, else rolled back automatically, or parked after the switchover."""
         attempts = any(row.attempt for row in self.subjects.journal.rows(transition.id))
+        attempts |= transition.is_repetition and transition.leaves != transition.reaches  # those of the transition that it has replaced
         if not attempts and self.subjects.full_lifecycle(subject).rests(transition.leaves):
             self.subjects.journal.end_transition(transition.id, state=transition.leaves, outcome="blocked", why=error.what)
             if isinstance(error, (Unreachable, Usage)):
                 raise error
             raise failed_moves.refused(subject, error) from error
-        if self.subjects.needs_operator_after_failure(subject):
+        can_be_mended = subject.kind == "node" and error.result is not None and error.result.values.get(OWNER_CAN_MEND)
+        if can_be_mended or transition.is_repetition or self.subjects.needs_operator_after_failure(subject):
             raise self._park(transition, subject, error) from error
         self._roll_back_failed(subject, error, transition)
 

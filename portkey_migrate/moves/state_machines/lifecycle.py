@@ -17,6 +17,7 @@ from portkey_migrate.core.errors import Refused
 
 ADVANCE: Final = "advance"
 #: These continue a transition that the journal has recorded. A machine has one for each arrow, so a declaration does not name them.
+REPEAT: Final = "repeat"
 RESUME: Final = "resume"
 RESUME_ROLLBACK: Final = "resume-rollback"
 
@@ -49,6 +50,11 @@ def back(trigger: str, sources: Sequence[str], dest: str, *rules: str) -> Arrow:
 def jump(trigger: str, sources: Sequence[str], dest: str, *rules: str) -> Arrow:
     """An arrow forward that has a command of its own, and can skip states."""
     return Arrow(trigger, tuple(sources), dest, rules, ())
+
+
+def repeat(sources: Sequence[str], dest: str) -> Arrow:
+    """An arrow for work that has to be done again. If `dest` is one of the sources, it had reached its state."""
+    return Arrow(REPEAT, tuple(sources), dest, ("operator-can-answer",), ())
 
 
 def stay(trigger: str, states: Sequence[str], *rules: str) -> Arrow:
@@ -180,6 +186,8 @@ def _with_resumptions(arrows: Sequence[Arrow]) -> Iterator[Arrow]:
         yield arrow
         if arrow.trigger == ADVANCE:
             yield arrow._replace(trigger=RESUME)
+        elif arrow.trigger == REPEAT:  # from any other source, it is resumed like the arrow of `advance`
+            yield arrow._replace(trigger=RESUME, sources=tuple(source for source in arrow.sources if source == arrow.dest))
         elif arrow.dest:
             yield back(RESUME_ROLLBACK, arrow.sources, arrow.dest)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.moves.state_machines.lifecycle import Arrow, Lifecycle, advance, back, stay
+from portkey_migrate.moves.state_machines.lifecycle import Arrow, Lifecycle, advance, back, repeat, stay
 from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
 from portkey_migrate.moves.state_machines.triggers import ABORT, RESOLVE, ROLLBACK
 
@@ -51,7 +51,7 @@ DRAIN = (
 
 def _ways_back(states: tuple[str, ...]) -> tuple[Arrow, ...]:
     return (
-        back(ROLLBACK, states, states[0], "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer"),
+        back(ROLLBACK, states, states[0], "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer", "k3s-disk-is-whole"),
         back(ABORT, states, states[0], "rollback-is-safe", "vm-holds-no-data", "undos-are-known"),
         stay(RESOLVE, states, "operator-agrees"),
     )
@@ -67,6 +67,7 @@ CONVERTED = Lifecycle(
         advance("removed", "detached"),
         advance("detached", "installed"),
         advance("installed", "joined", *PLAN_ALLOWS_IT, "operator-can-answer"),
+        repeat(("detached", "installed"), "installed"),
         *_ways_back(STATES),
     ),
 )
@@ -76,6 +77,7 @@ STOPPED = CONVERTED._replace(
         advance("k3s", "detached", *PLAN_ALLOWS_IT, "operator-can-answer", checks=CONVERSION),
         advance("detached", "installed"),
         advance("installed", "joined", *PLAN_ALLOWS_IT, "operator-can-answer"),
+        repeat(("detached", "installed"), "installed"),
         *_ways_back(STATES),
     ),
 )
@@ -88,6 +90,7 @@ NEW = Lifecycle(
         advance("absent", "provisioned", *PLAN_ALLOWS_IT, "operator-can-answer", checks=CONVERSION + DRAIN),
         advance("provisioned", "installed", *PLAN_ALLOWS_IT, "operator-can-answer"),
         advance("installed", "joined", *PLAN_ALLOWS_IT, "operator-can-answer"),
+        repeat(("provisioned", "installed"), "installed"),
         *_ways_back(STATES_OF_A_NEW_NODE),
     ),
 )

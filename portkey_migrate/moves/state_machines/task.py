@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back, jump, stay
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back, jump, repeat, stay
 from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
 from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, FINISH, RESET, RESOLVE, ROLLBACK, WAIVE
 
@@ -14,6 +14,7 @@ TASK = Lifecycle(
     arrows=(
         advance("todo", "done", *PLAN_ALLOWS_IT, "operator-can-answer", "window-is-open"),
         advance("done", "done", *PLAN_ALLOWS_IT, "operator-can-answer", "window-is-open"),  # its result has expired
+        repeat(("todo",), "done"),  # its commands have failed, and were corrected
         jump(FINISH, ("todo",), "done", "every-move-has-ended", "k3s-is-not-needed", "operator-agrees"),  # only the task that this command adds
         back(ROLLBACK, STATES, "todo", "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer"),
         back(ABORT, STATES, "todo", "rollback-is-safe", "undos-are-known"),

@@ -11,10 +11,12 @@ from portkey_migrate.core.cluster.computed_once import computed_once
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable
 from portkey_migrate.core.hints import Hint, arguments
+from portkey_migrate.core.items import Question
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_with_a_pod
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry, stored_items
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
@@ -24,6 +26,7 @@ from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.rollback.copies_back import exposures, has_attempt, keeping_in_volumes
+from portkey_migrate.moves.rollback.k3s_disks import final_step, k3s_disk_of, prove_k3s_disk
 from portkey_migrate.moves.rollback.obstacles import obstacles
 from portkey_migrate.moves.rollback.question import data_lost_with_vm, losses_of_a_rollback, lost_writes_warning, rollback_question, work_by_hand
 from portkey_migrate.moves.rollback.reopened_phases import reopen
@@ -69,10 +72,8 @@ class _Back(Model):
 
     @Rule("every-step-has-an-undo", "No step was attempted that cannot be undone")
     def every_step_has_an_undo(self) -> None:
-        if final := self.subjects.step_without_undo(self.subject, self.dest):
-            raise Refused(
-                f"{self.subject.id} cannot be rolled back to {self.dest}: {final} has no undo", hint=f"migrate advance {arguments(self.subject.id)}"
-            )
+        if final := final_step(self.subjects, self.subject, self.dest):
+            raise Refused(f"{self.subject.id} cannot be rolled back to {self.dest}: {final} has no undo", hint="migrate advance")
 
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
@@ -144,7 +145,13 @@ class Rollback(_Back):
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
         rows, first = super().rows()
+        if self.subject.kind == "node" and k3s_disk_of(self.subjects, self.subject) is K3sDisk.MAY_BE_ERASED:
+            rows = [row for row in rows if not isinstance(stored_items.from_data(row.item), Question)]  # `k3s-disk-is-whole` asks it
         return keeping_in_volumes(rows, self._exposures), first
+
+    @Rule("k3s-disk-is-whole", "If Talos may have erased the disk with K3s, the old system starts from it", only_if_clear=True, asks=True)
+    def k3s_disk_is_whole(self) -> None:
+        prove_k3s_disk(self.subjects, self.subject, self.execution.say, f"migrate rollback {arguments(self.subject.id)}")
 
     @computed_once
     def _context(self) -> Context:

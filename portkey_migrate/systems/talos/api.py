@@ -6,6 +6,8 @@ Commands go to that address and never to the virtual one, which is gone whenever
 
 from __future__ import annotations
 
+import hmac
+import json
 from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
@@ -17,10 +19,13 @@ from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.ports import TIMED_OUT, Clock, RunCommand, System
 from portkey_migrate.systems.talos import existing_volumes, network
 from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.systems.talos.documents import documents_in
 from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
 from portkey_migrate.systems.talos.talosctl import SECRETS, WRITE, MachineStatus, Talosctl, error_line
 
 KUBECONFIG = "kubeconfig"
+#: The kind of the whole configuration of a machine that is installed.
+CONFIGURATION = "Configuration"
 #: The files of the private folder that are objects of their own.
 _FILES = {"Secrets": SECRETS, "Kubeconfig": KUBECONFIG}
 #: The objects that are a document in the configuration of a machine, with its kind.
@@ -80,6 +85,12 @@ class Talos(Talosctl, System):
     def secrets(self) -> KeptFile:
         return self._files.kept(SECRETS, PrivateFolder(self._backup) if self._backup is not None else None)
 
+    def digest_of_files(self, setup: Setup) -> str:
+        """Tells whether the owner's patches or configuration have changed. They can hold passwords, so the cluster's secrets are its key."""
+        content = [documents_in(file) for file in ([setup.own] if setup.own else setup.patches)]
+        key = b"files" + (self._files.file(SECRETS).read_bytes() if self._files.digest(SECRETS) else b"")  # the journal has their plain digest
+        return hmac.new(key, json.dumps(content, default=str).encode(), "sha256").hexdigest()
+
     # ---- changes ----
 
     def send(self, change: Change, seen: Observation, token: str) -> str:  # noqa: C901 (one case for each command)
@@ -92,9 +103,10 @@ class Talos(Talosctl, System):
             case "Kubeconfig", "delete":
                 self._files.delete(KUBECONFIG)
                 return ""
-            case "Machine", "patch":
+            case kind, "patch" if kind in ("Machine", CONFIGURATION):
+                machine = access(ref.namespace) if kind == CONFIGURATION else ["--insecure", "--nodes", ref.namespace]
                 configuration = self.configuration(decode(Setup, change.sent_only["setup"]))
-                self._change(ref, ["apply-config", "--insecure", "--nodes", ref.namespace, "--file", "/dev/stdin"], configuration)
+                self._change(ref, ["apply-config", *machine, "--file", "/dev/stdin"], configuration)
             case network.VIRTUAL_ADDRESS, "create":
                 self._change(ref, [*network.VIRTUAL_ADDRESS_PATCH, *access(ref.namespace)], self.virtual_address_patch(ref.namespace, ref.name))
                 self._clock.sleep(_POLL_INTERVAL)  # Talos replies a moment before its certificates have a new version

@@ -72,6 +72,7 @@ _STEPS = (
     ("Prepare the VM for Talos", "Restore the VM's settings", "detach-efi-disk attach-new-efi-disk attach-new-disk add-cloudinit-drive"),
     ("Prepare the VM for Talos", "Restore the VM's settings", "insert-iso configure-for-talos"),
     ("Install Talos", "", "talos-config talos-config-over-k3s"),
+    ("Correct the configuration", "", "talos-config-corrected"),
     # ---- tasks ----
     ("Create the new cluster", "", "talos-bootstrap"),
     ("Write the kubeconfig", "Delete the kubeconfig", "talos-kubeconfig"),

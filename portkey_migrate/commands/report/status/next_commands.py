@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from portkey_migrate.commands.report.status.app_facts import WAITS_FOR_TALOS
 from portkey_migrate.commands.report.status.serving import OpenTransition
@@ -23,9 +23,9 @@ UNTRUSTED = (("migrate trust", "shows what commands would do with this journal, 
 
 
 def commands(
-    everything: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], only: str = "", *, locked: bool, can_return: bool = True
+    everything: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], only: str = "", *, locked: bool, erased: Collection[str] = ()
 ) -> Commands:
-    """In this order: unfinished moves, subjects ready for the next step, failures, the next phase. `can_return`: K3s can start again."""
+    """In this order: unfinished moves, subjects ready for the next step, failures, the next phase. `erased`: nodes without their K3s."""
     statuses = [status for status in everything if only in ("", status.subject)]
     moving = {id_: move for id_, move in moving.items() if only in ("", id_)}
     if locked:
@@ -36,8 +36,10 @@ def commands(
         return [("migrate guard", "checks that the apps answer")]
     statuses = [one for one in statuses if one.subject != FINISH_TASK]
     of_plan = _plan(statuses) and _plan(everything)  # one subject that is done does not end the plan
-    together = _all_at_once(statuses, moving, can_return=can_return)
-    return together or _unfinished(statuses, moving) or _ready(statuses, due=True) or _failed(statuses) or _ready(statuses, due=False) or of_plan
+    together = _all_at_once(statuses, moving, can_return=not erased)
+    return (
+        together or _unfinished(statuses, moving, erased) or _ready(statuses, due=True) or _failed(statuses) or _ready(statuses, due=False) or of_plan
+    )
 
 
 def _all_at_once(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], *, can_return: bool) -> Commands:
@@ -53,7 +55,7 @@ def _all_at_once(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTra
     ]
 
 
-def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition]) -> Commands:
+def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTransition], erased: Collection[str]) -> Commands:
     """The app that is down longest, although its command may have died between two transitions; then a parked move before an interrupted one."""
     down = sorted((one for one in statuses if one.down_since is not None), key=lambda one: -one.down_seconds)
     parked = sorted(moving, key=lambda subject: moving[subject].transition.outcome != "parked")
@@ -61,7 +63,10 @@ def _unfinished(statuses: Sequence[SubjectStatus], moving: Mapping[str, OpenTran
         typed = arguments(subject)
         if subject in moving and moving[subject].transition.direction == "back":
             return [(f"migrate rollback {typed}", "finishes the rollback")]
-        return [(f"migrate advance {typed}", "checks the last step, then continues"), (f"migrate rollback {typed}", "rolls back to K3s")]
+        # The next state of a machine can need a task of the plan.
+        forward = "migrate advance" if subject.startswith("node/") else f"migrate advance {typed}"
+        back = [] if subject in erased else [(f"migrate rollback {typed}", "rolls back to K3s")]
+        return [(forward, "checks the last step, then continues"), *back]
     return []
 
 

@@ -13,6 +13,7 @@ from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, NOTE_COLU
 from portkey_migrate.commands.report.status.serving import RollbackEnd
 from portkey_migrate.core import soaks
 from portkey_migrate.core.hints import Fix, arguments
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.model.trials import TrialResult
 from portkey_migrate.core.text import count
 
@@ -67,6 +68,10 @@ def waiting_apps(apps: Sequence[SubjectStatus], now: datetime | None, tz: tzinfo
     return f"{count(len(apps), 'app')} {down}"
 
 
+def _own_commands(subject: str) -> str:
+    return f"`migrate advance {arguments(subject)}` or `migrate rollback {arguments(subject)}`"
+
+
 class Report(NamedTuple):
     """The journal as a page."""
 
@@ -91,15 +96,17 @@ class Report(NamedTuple):
     not_working: tuple[str, ...] = ()  # the moved apps that did not answer `migrate guard`
     seconds_left: float | None = None  # None: unknown
     interrupted: Mapping[str, str] = {}  # by subject: the one of `sentences` about its move, if the command has died
+    can_return: bool = True  # no disk with K3s is known to be erased
 
     def down(self) -> dict[str, str]:
         """A sentence for each app that is down, the longest outage first, and one for all that wait for the machines."""
         waiting = [one for one in self.apps if one.waits_for_talos]
         down = sorted((one for one in self.apps if one not in waiting), key=lambda one: -one.down_seconds)
-        sentences = {"all": f"{waiting_apps(waiting, self.now, self.tz)}: `migrate advance` or `migrate rollback all`."} if waiting else {}
+        together = "`migrate advance` or `migrate rollback all`" if self.can_return else "only `migrate advance` leads on"
+        sentences = {"all": f"{waiting_apps(waiting, self.now, self.tz)}: {together}."} if waiting else {}
         return sentences | {
             app.subject: f"{app.subject} {words.down_since(app.down_since, self.now or app.down_since, self.tz, app.down_seconds, app.budget)}:"
-            f" `migrate advance {arguments(app.subject)}` or `migrate rollback {arguments(app.subject)}`."
+            f" {together if app.strategy == ALL_AT_ONCE else _own_commands(app.subject)}."
             for app in down
             if app.down_since is not None
         }

@@ -72,13 +72,14 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
         headline=_headline(apps, serving_, known, (now, tz), locked=locked),
         sentences=[*words.unverified(snapshot.pins.values()), *activity, *_sentences(snapshot, moving, statuses), *_found_by_guard(found, tz)],
         interrupted=interrupted,
+        can_return=not snapshot.erased,
         not_working=tuple(id_ for id_, findings in found.items() if DOWN in findings),
         phases=[one for one in statuses if one.subject.startswith("phase/") and not (snapshot.finish and one.symbol == "○" and not only)],
         apps=apps,
         others=[one for one in statuses if not one.subject.startswith(("app/", "phase/")) and (one.symbol != "○" or one.subject == only)],
         totals={kind: dict(states) for kind, states in snapshot.totals.items()},
         serving=serving_,
-        next=next_commands.commands(statuses, moving, only, locked=locked, can_return=not snapshot.erased)
+        next=next_commands.commands(statuses, moving, only, locked=locked, erased=snapshot.erased)
         if not snapshot.untrusted
         else list(next_commands.UNTRUSTED),
         holder={**vars(snapshot.operator), "since": words.utc(snapshot.operator.since)} if locked else {},
@@ -192,7 +193,7 @@ def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime,
         return f"stopped: {transition.error}; {position}" if transition.outcome == "parked" else position
     if last is not None and last.outcome in ("rolled-back", "blocked") and last.ended is not None:
         verb = "rolled back" if last.outcome == "rolled-back" else "refused"
-        why = last.why or last.error
+        why = last.error if last.is_repetition else last.why or last.error
         return f"{verb} {words.clock(last.ended, now, tz)}" + (f": {why}" if why else "")
     if subject.soak_until is not None and subject.gate == "soak":
         over = subject.soak_until <= now
@@ -319,6 +320,8 @@ def _end_of_k3s(snapshot: Any) -> list[str]:
         forgotten = [one.name for one in snapshot.subjects if one.serves == NOWHERE]
         ended = f"The migration is {'finished' if snapshot.finish == 'done' else 'being finished'}: nothing can be rolled back to K3s."
         return [ended, *([f"Forgotten: {listed(forgotten)}."] if forgotten else [])]
+    if snapshot.may_be_erased and not serving.k3s_is_destroyed(snapshot):
+        return [f"Talos may have erased K3s on {listed(sorted(snapshot.may_be_erased))}. A rollback needs the old system to start."]
     last = serving.last_machine(snapshot)
     if last is None:
         return []

@@ -1,0 +1,127 @@
+"""Finds recorded work that has to be done again before a subject can advance. `transitions.py` fires the trigger `repeat` for it.
+
+A resumed transition keeps its rows and their values. That would be a dead end if a machine has lost its configuration, or if a value was wrong.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked, MigrateError, Refused
+from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.hints import Fix, Fixes, Hint, arguments
+from portkey_migrate.core.items import Item
+from portkey_migrate.core.model import Node
+from portkey_migrate.core.model.results import block
+from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.machines import recipes
+from portkey_migrate.machines.k3s.hosts import StopK3s
+from portkey_migrate.machines.talos.corrections import correction_of
+from portkey_migrate.machines.talos.discovery import address_of, control_planes, talosctl_line
+from portkey_migrate.machines.talos.running_system import Running, remedy, running_on
+from portkey_migrate.machines.talos.steps import ApplyConfig, task_of
+from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.recipes.own_tasks import RUN
+
+_INSTALLED = "installed"
+
+
+class Repetition(NamedTuple):
+    subject: Subject
+    dest: str
+    items: Sequence[Item]
+    why: str
+
+
+def repetitions_before(subjects: Subjects, subject: Subject, say: EventHandler) -> Iterator[Repetition]:
+    """Those of the machines come first, because the subject can have failed for their sake. After a success, only its own machine is asked."""
+    if subject.kind == "app" and subjects.plan.all_at_once is None:  # its own checks look at Talos, and it can return to K3s
+        return
+    latest = next(reversed(subjects.journal.transitions(subject.id)), None)
+    has_failed = latest is not None and (latest.outcome in ("parked", "blocked") or latest.by_itself)
+    for node in subjects.plan.nodes.values():
+        machine = subjects.find(f"node/{node.name}")
+        if not (has_failed or subject.id == machine.id) or not _was_configured(subjects, machine):
+            continue
+        if not subjects.reached(machine.id, "joined"):
+            yield from _of_machine(subjects, machine, node)
+        elif has_failed:
+            with suppress(MigrateError):  # the subject itself may need no talosctl
+                for text in _warnings_about_member(subjects.context(machine), node):
+                    say({"event": "note", "text": f"Warning: {text}"})
+    if latest is not None and latest.outcome == "parked":
+        yield from _of_commands(subjects, subject, latest)
+
+
+def _of_commands(subjects: Subjects, task: Subject, parked: Transition) -> Iterator[Repetition]:
+    """The commands of a task have failed, and the plan has other ones now."""
+    if parked.direction == "forward" and task.method == subjects.plan.method_of(task.id) == RUN.name:
+        items = RUN.forward(subjects.entry(task), None)[parked.reaches]
+        if items != [stored_items.from_data(row.item) for row in subjects.journal.rows(parked.id)]:
+            yield Repetition(task, parked.reaches, items, f"The plan has changed {task.id} since it has failed")
+
+
+def _of_machine(subjects: Subjects, subject: Subject, node: Node) -> Iterator[Repetition]:
+    context = subjects.context(subject)
+    running = running_on(context, node)
+    if running in (Running.MAINTENANCE, Running.OLD_SYSTEM) and context.machine is not None:
+        _refuse_while_cluster_is_recorded(subjects, context, node)
+        if running is Running.OLD_SYSTEM:
+            _refuse_while_k3s_runs(context, node)
+        items = recipes.install_again(node, context.machine, runs_old_system=running is Running.OLD_SYSTEM)
+        yield Repetition(subject, _INSTALLED, items, f"{node.name} {running.value}")
+    elif running is Running.OLD_SYSTEM_BESIDE_TALOS:
+        raise _refusal(f"{node.name} {running.value}", remedy(node, running))
+    elif running is Running.TALOS and subject.state == _INSTALLED and (correction := correction_of(context, node)) is not None:
+        why = f"The plan has {' and '.join(correction.changes)} for {node.name}"
+        yield Repetition(subject, _INSTALLED, recipes.correct_configuration(node), why)
+
+
+def _was_configured(subjects: Subjects, subject: Subject) -> bool:
+    """An interrupted call does not count: it may still arrive, and its resumed transition finds that out."""
+    unfinished = subjects.journal.open_transition(subject.id)
+    if unfinished is not None and unfinished.direction == "back":
+        return False
+    started = subjects.started_rows(subject, subjects.full_lifecycle(subject).first)
+    sent = [(transition, row) for transition, row in started if row.name == ApplyConfig(subject.name).name]
+    return any(row.done_at is not None or transition.outcome is not None for transition, row in sent[-1:])
+
+
+def _warnings_about_member(context: Context, node: Node) -> Iterator[str]:
+    """A machine that has joined can have data, and later additions to its configuration. So `migrate` sends it no new one."""
+    running = running_on(context, node)
+    if running in (Running.UNKNOWN, Running.OLD_SYSTEM_BESIDE_TALOS):
+        yield f"{node.name} {running.value}: {remedy(node, running)[0]}."
+    elif running is not Running.TALOS:
+        yield f"{node.name} has lost Talos since it has joined. See docs/trouble/installation.md."
+    elif (correction := correction_of(context, node)) is not None:
+        edit = talosctl_line(context, address_of(context, node), "edit", "machineconfig")
+        yield f"the plan has {' and '.join(correction.changes)} for {node.name}, which has joined already. Make that change yourself: `{edit}`"
+
+
+def _refuse_while_k3s_runs(context: Context, node: Node) -> None:
+    """Its apps may have written something that no export has."""
+    if (context.get(StopK3s(node.name).ref(context)).object or {}).get("active"):
+        back = "all" if context.plan.all_at_once is not None else f"node {node.name}"
+        raise Refused(f"somebody has started K3s on {node.name} again, so its disk can have new data", hint=f"migrate rollback {back}")
+
+
+def _refuse_while_cluster_is_recorded(subjects: Subjects, context: Context, node: Node) -> None:
+    """The new cluster ends with its only control plane. The tasks that have built it have to run again, so they are rolled back first."""
+    if not context.has_target or not task_of(subjects.plan) or [etcd.name for etcd in control_planes(context)] != [node.name]:
+        return
+    journal = subjects.journal
+    created = journal.transitions(f"task/{task_of(subjects.plan)}")[-1].id
+    begun = [journal.transitions(task.id)[-1] for task in journal.subjects() if task.kind == "task" and subjects.recorded_method(task)]
+    since = sorted((transition for transition in begun if transition.id >= created), key=lambda transition: -transition.id)
+    commands = [Fix(to_copy=f"migrate rollback {arguments(transition.subject)}") for transition in since]
+    if commands:
+        raise _refusal(f"{node.name} has lost Talos, and with it the new cluster", commands)
+
+
+def _refusal(what: str, fix: Fixes) -> Blocked:
+    return Blocked(what, result=block(what, fix), hint=Hint("migrate advance", "after that fix"))

@@ -78,7 +78,8 @@ node:
     pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists
     talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free vm-is-the-machine vm-snapshot-exists
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
-  rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  repeat installed installed: operator-can-answer
+  rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer k3s-disk-is-whole
   abort joined k3s: rollback-is-safe vm-holds-no-data undos-are-known
   resolve joined stays: operator-agrees
 node, stopped:
@@ -89,19 +90,22 @@ node, stopped:
     talos-etcd-is-healthy talos-iso-exists talos-secrets-fit talosctl-has-the-machines-version vm-can-be-changed vm-id-is-free
     vm-is-the-machine vm-snapshot-exists
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
-  rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  repeat installed installed: operator-can-answer
+  rollback joined k3s: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer k3s-disk-is-whole
   abort joined k3s: rollback-is-safe vm-holds-no-data undos-are-known
   resolve joined stays: operator-agrees
 node, new:
   advance absent provisioned: *node-drained
   advance provisioned installed: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance installed joined: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
-  rollback joined absent: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
+  repeat installed installed: operator-can-answer
+  rollback joined absent: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer k3s-disk-is-whole
   abort joined absent: rollback-is-safe vm-holds-no-data undos-are-known
   resolve joined stays: operator-agrees
 task:
   advance todo done: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer window-is-open
   advance done done: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer window-is-open
+  repeat todo done: operator-can-answer
   finish todo done: every-move-has-ended k3s-is-not-needed operator-agrees
   rollback done todo: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
   abort done todo: rollback-is-safe undos-are-known

@@ -26,7 +26,7 @@ from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.state_machines import app, node, task
 from portkey_migrate.moves.state_machines import phase as phase_lifecycle
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
-from portkey_migrate.moves.triggers import back, finish, forward, phase, without_steps
+from portkey_migrate.moves.triggers import back, finish, forward, phase, repeat, without_steps
 from portkey_migrate.moves.triggers.forward import Advance, rules_ahead
 from portkey_migrate.moves.triggers.model import Model
 from tests.support import toy_system
@@ -50,7 +50,17 @@ REQUIRED = {
 }
 MODELS = {
     "phase": (phase.AdvancePhase, phase.RollBackPhase, without_steps.Reset, without_steps.Reopen),
-    "": (forward.Advance, back.Rollback, back.Abort, back.Waive, back.Continue, back.Complete, without_steps.Reset, without_steps.Resolve),
+    "": (
+        forward.Advance,
+        repeat.Repeat,
+        back.Rollback,
+        back.Abort,
+        back.Waive,
+        back.Continue,
+        back.Complete,
+        without_steps.Reset,
+        without_steps.Resolve,
+    ),
 }
 
 
@@ -276,7 +286,8 @@ def test_phase_names_each_done_when_check_that_fails(harness, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("command", "model", "guard"), [(advance("started"), forward.Advance, "needs-are-met"), (rollback("planned"), back.Rollback, "nobody-needs-it")]
+    ("command", "model", "guard"),
+    [(advance("started"), forward.Advance, repeat.Repeat, "needs-are-met"), (rollback("planned"), back.Rollback, "nobody-needs-it")],
 )
 def test_trigger_guards_records_acts_and_commits_in_this_order(harness, monkeypatch, command, model, guard):
     harness.run(advance("prepared"))

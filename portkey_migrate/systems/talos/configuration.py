@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.systems import cilium
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import Document, documents_in, documents_of, merged, sets_time
 from portkey_migrate.systems.talos.existing_volumes import mount_options
@@ -56,6 +57,7 @@ class Setup:
     own: str = ""  # the operator's own machine configuration, which is used as it is
     cards: tuple[Mapping[str, Any], ...] = ()  # what the old system had besides `address` and `gateway`, see `network.cards`
     time_servers: tuple[str, ...] = ()
+    serves_services: bool = False  # Services of type LoadBalancer get the address of this machine
 
     @classmethod
     def of(cls, node: Node, plan: Plan, *, address: str, mac: str, disk: str, hardware: Hardware = _UNREAD) -> Setup:
@@ -79,6 +81,7 @@ class Setup:
             own=str(home / node.config) if node.config else "",
             cards=() if network.is_patched(node, plan) else tuple(network.cards(hardware, own_address, plan)),
             time_servers=hardware.time_servers,
+            serves_services=cilium.serves_at_nodes(plan),
         )
 
     @property
@@ -139,6 +142,8 @@ class Setup:
         if self.role == "controlplane":
             yield {"cluster": {"allowSchedulingOnControlPlanes": True, "apiServer": {"certSANs": [self.vip]}}}
             yield _document("Layer2VIPConfig", name=self.vip, link=MAIN_LINK)
+            if self.serves_services and cilium.NO_LOAD_BALANCER not in str(self._patched()):  # a second deletion would fail
+                yield {"machine": {"nodeLabels": {cilium.NO_LOAD_BALANCER: {"$patch": "delete"}}}}
 
     def node_parts(self) -> Iterator[Document]:
         """The parts of the patch that only this machine has."""

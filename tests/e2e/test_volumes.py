@@ -15,6 +15,13 @@ def test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied(case):
     case.init()
     assert "storage-drivers-are-on-target: Talos has no CSI driver smb.csi.k8s.io" in case.migrate("advance app shows -y", status=3)
 
+    hidden = pictures.rename(pictures.with_name("not-exported"))  # the mounts of K3s stay
+    for app in ("gallery", "scanner"):  # with a claim, and without one
+        refusal = case.migrate(f"advance app {app} --to prepared -y", status=3)
+        assert f"Talos cannot mount a share of Deployment {app}" in refusal
+        assert "/pictures does not exist" in refusal
+    hidden.rename(pictures)
+
     for app in ("gallery", "scanner"):
         case.migrate(f"advance app {app} --to protected -y")
         assert case.served_by(f"http://{app}.home.arpa/") == "cellar"

@@ -22,6 +22,7 @@ Spec = Mapping[str, Any]
 COMMAND = ["/pull_only"]
 #: A value of a result: by workload, the nodes that have its images.
 NODES_WITH_IMAGES = "nodes_with_images"
+_SHARE = "pm-share-"
 _OF_THE_POD = (
     "nodeName", "nodeSelector", "affinity", "tolerations", "topologySpreadConstraints", "schedulerName", "runtimeClassName", "resources",
     "resourceClaims", "securityContext", "hostNetwork", "hostPID", "hostIPC", "hostUsers", "serviceAccountName", "imagePullSecrets",
@@ -47,6 +48,21 @@ def placeholder_spec(spec: Spec, claims: Iterable[str], own_labels: Mapping[str,
     containers[0]["volumeMounts"] = [{"name": volume["name"], "mountPath": f"/mnt/{volume['name']}", "readOnly": True} for volume in devices]
     named = [{"name": f"pm-claim-{n}", "persistentVolumeClaim": {"claimName": claim}} for n, claim in enumerate(claims)]
     return {**placeholder, "containers": containers, "volumes": [*devices, *named]}
+
+
+def with_shares(placeholder: Spec, sources: Iterable[Spec]) -> Spec:
+    """The spec of a placeholder that also mounts these volumes. They are read-only, so the kubelet gives no file to the Pod's `fsGroup`."""
+    volumes = []
+    for n, source in enumerate(sources):
+        volumes.append({"name": f"{_SHARE}{n}", **{kind: {**fields, "readOnly": True} for kind, fields in source.items() if kind != "name"}})
+    first, *others = placeholder["containers"]
+    mounts = [{"name": volume["name"], "mountPath": f"/mnt/{volume['name']}", "readOnly": True} for volume in volumes]
+    containers = [{**first, "volumeMounts": [*first["volumeMounts"], *mounts]}, *others]
+    return {**placeholder, "containers": containers, "volumes": [*placeholder["volumes"], *volumes]}
+
+
+def has_shares(placeholder: Spec) -> bool:
+    return any(volume["name"].startswith(_SHARE) for volume in placeholder.get("volumes") or ())
 
 
 def with_images(spec: Spec, images: Iterable[str]) -> Spec:

@@ -9,8 +9,18 @@ from portkey_migrate.apps.images import image_ids, imported_images
 from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
+from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
-from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, NODES_WITH_IMAGES, Spec, label_of, placeholder_spec, with_images
+from portkey_migrate.apps.workloads.placeholder_pods import (
+    COMMAND,
+    NODES_WITH_IMAGES,
+    Spec,
+    has_shares,
+    label_of,
+    placeholder_spec,
+    with_images,
+    with_shares,
+)
 from portkey_migrate.apps.workloads.pod_problems import has_no_node, is_refused, pending_warning, problems_of, why_it_waits
 from portkey_migrate.apps.workloads.pod_remedies import run_pod
 from portkey_migrate.apps.workloads.sysctls import allow_sysctls
@@ -19,19 +29,23 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finish
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import claims_of_pods, containers_of, pod_spec, pod_template_labels
 from portkey_migrate.core.hints import Fix, file_lines
-from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, escape_key, unflatten, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observation, Ref, Side, Volume, escape_key, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import count, shell_line
 from portkey_migrate.systems.kube import kube_of
 
-_LONGEST_PULL = 1800.0  # seconds
+LONGEST_PULL = 1800.0  # seconds
 #: Seconds for which a problem may last. The kubelet repeats a failed pull after ten, and another Pod may be about to free its node.
-_LASTING = 20.0
+LASTING = 20.0
 _LOOK_AGAIN = 5.0  # seconds; an event does not change its Pod
-_LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
+LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
 _IMPORT = file_lines("# push the image to a registry and name it in the workload,", "# or import the same archive on each node of Talos")
+_MOUNT = (
+    "let the server export the folder to each node of Talos, and let the name server of Talos know the server's name",
+    "for NFS 3, add `nolock` to the `mountOptions` of the volume",
+)
 
 # ---- steps ----
 
@@ -104,20 +118,29 @@ class MakePlaceholder(_OfPlaceholder):
         own_labels = {label: pod_template_labels(members[label].kind, workload) for label, workload in workloads.items()}
         if (label := label_of(self.workload, self.member)) not in workloads:
             return
-        spec, claims = running_spec(members[label], workloads[label]), self._claims(workloads[label], context)
+        inventory = inventory_of(context)
+        spec = running_spec(members[label], workloads[label])
+        # These decide on its node. Naming a volume attaches it, so no block device is named that the other cluster uses.
+        claims = self._claims([*inventory.copied, *(volume for volume in inventory.reused if volume.disk)], workloads[label], context)
+        shares = self._shares(workloads[label], context) if self.side == "target" else []
         # One that restarts keeps its room, so that all Pods of the app have to fit together. The deadline frees that room after a kill.
         restarts = "Never" if self.workload == "CronJob" or self.side == "source" else "OnFailure"
-        life = {"restartPolicy": restarts, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(2 * _LONGEST_PULL)}
+        life = {"restartPolicy": restarts, "terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(2 * LONGEST_PULL)}
         variants = [spec, {**spec, "initContainers": []}]
-        if self.side == "target" and inventory_of(context).serves_dns:
+        if self.side == "target" and inventory.serves_dns:
             variants.insert(0, with_images(spec, members[label].tagged_images))
         for variant in variants:
-            yield {_LABEL_FIELD: label, **placed({**placeholder_spec(variant, claims, own_labels), **life}, {})}
+            yield {LABEL_FIELD: label, **placed({**with_shares(placeholder_spec(variant, claims, own_labels), shares), **life}, {})}
 
-    def _claims(self, workload: Spec, context: Context) -> list[str]:
-        """The claims that decide on its node. Naming a volume attaches it, so none is named that the other cluster uses, or only one Pod may."""
-        inventory, of_pod = inventory_of(context), claims_of_pods(self.workload, workload, self.replica + 1)[-1]
-        volumes = [*inventory.copied, *(volume for volume in inventory.reused if volume.disk)]
+    def _shares(self, workload: Spec, context: Context) -> list[Spec]:
+        """The volumes of its Pod that are on a file server, with or without a claim."""
+        claims = self._claims([volume for volume in inventory_of(context).reused if volume.share], workload, context)
+        direct = filter(share_of, pod_spec(self.workload, workload).get("volumes") or ())
+        return [*direct, *({"persistentVolumeClaim": {"claimName": claim}} for claim in claims)]
+
+    def _claims(self, volumes: Sequence[Volume], workload: Spec, context: Context) -> list[str]:
+        """The claims of its Pod among these volumes, without those that only one Pod may use."""
+        of_pod = claims_of_pods(self.workload, workload, self.replica + 1)[-1]
         names = [volume.claim for volume in volumes if volume.namespace == self.namespace and volume.claim in of_pod]
         return [name for name in names if not is_for_one_pod(context.get(Ref(self.side, "PersistentVolumeClaim", self.namespace, name)).object)]
 
@@ -136,7 +159,7 @@ class PullImages(MakePlaceholder):
     """Waits for a placeholder on K3s, whose nodes may have deleted the unused images. Only a failed pull stops a rollback, while Talos serves."""
 
     kind = "pull-images"
-    timeout = 2 * _LONGEST_PULL
+    timeout = 2 * LONGEST_PULL
     on_rollback = OnRollback.NOTHING
 
     @property
@@ -145,15 +168,15 @@ class PullImages(MakePlaceholder):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)
-        if pod is None or _has_its_images(pod):
+        if pod is None or has_its_images(pod):
             return super().verify(change, context)
-        problem = _problem_of(pod, change.ref, context)
+        problem = problem_of(pod, change.ref, context)
         cannot_pull = "ErrImagePull" in problem or "ImagePullBackOff" in problem
         if cannot_pull and self._serves_on_talos(context) and self._still_needs_its_images(change, context):
             return self._failed_pull(change.ref, problem, context)
-        if problem or context.seconds_since(f"pulls of {context.key}") > _LONGEST_PULL:
+        if problem or context.seconds_since(f"pulls of {context.key}") > LONGEST_PULL:
             return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not ended'}")
-        return _waiting(change.ref, f"K3s pulls the images of {self.workload} {self.member}")
+        return waiting(change.ref, f"K3s pulls the images of {self.workload} {self.member}")
 
     def _serves_on_talos(self, context: Context) -> bool:
         """A rollback waits for no Pod of a CronJob."""
@@ -170,8 +193,8 @@ class PullImages(MakePlaceholder):
     def _failed_pull(self, pod: Ref, problem: str, context: Context) -> CheckResult:
         """The kubelet waits up to five minutes between two pulls, so the remedy has the rollback create a new placeholder."""
         what = f"K3s cannot pull an image of {self.workload} {self.member}, which still runs on Talos: {problem}"
-        if context.seconds_since(f"failed pull of {pod}") < _LASTING:
-            return _waiting(pod, what)
+        if context.seconds_since(f"failed pull of {pod}") < LASTING:
+            return waiting(pod, what)
         delete = f"{kube_of(context, self.side).kubectl()} {shell_line(['-n', pod.namespace, 'delete', 'pod', pod.name])}"
         return block(what, Fix("let K3s reach the registry, or give the workload an image that K3s can pull, then", delete))
 
@@ -195,17 +218,17 @@ class EndPlaceholder(_OfPlaceholder):
 @check(
     real_case="test_ordinary_apps.py::test_talos_refuses_before_the_downtime",
     when="moving",
-    timeout=_LONGEST_PULL,
+    timeout=LONGEST_PULL,
     sources="facts/kubernetes#placeholders",
 )
 def target_can_run_the_pods(context: Context) -> CheckResult:
-    """A placeholder for each Pod of the app gets a node of Talos, whose kubelet admits it and has its images."""
+    """A placeholder for each Pod of the app gets a node of Talos, whose kubelet admits it, mounts its shares read-only, and has its images."""
     results: list[CheckResult] = []
     nodes = {}
     for member in starting_members(inventory_of(context)):
-        pods = [pod for pod in context.list("target", "Pod", member.namespace) if value_at(pod, _LABEL_FIELD) == label_of(member.kind, member.name)]
+        pods = [pod for pod in context.list("target", "Pod", member.namespace) if value_at(pod, LABEL_FIELD) == label_of(member.kind, member.name)]
         results += (_answer(member, pod, context) for pod in pods)
-        nodes[str(ObjectKey(member.kind, member.namespace, member.name))] = nodes_of([*filter(_has_its_images, pods)])
+        nodes[str(ObjectKey(member.kind, member.namespace, member.name))] = nodes_of([*filter(has_its_images, pods)])
     if not results:
         return skip("the app has no placeholder", cluster="target")
     problems = [result for result in results if result.verdict in ("block", "warn")]
@@ -216,17 +239,26 @@ def target_can_run_the_pods(context: Context) -> CheckResult:
 
 def _answer(member: Member, pod: Spec, context: Context) -> CheckResult:
     ref, name = Ref("target", "Pod", member.namespace, pod["metadata"]["name"]), f"{member.kind} {member.name}"
-    if _has_its_images(pod):
+    if has_its_images(pod):
         return _compare_imported(member, pod, context)
-    problem, since = _problem_of(pod, ref, context), f"problem of {pod['metadata']['uid']}"
+    problem, since = problem_of(pod, ref, context), f"problem of {pod['metadata']['uid']}"
     if not problem:
         context.observations.pop(since, None)
-        return _waiting(ref, f"{name} waits for {'its images' if pod['spec'].get('nodeName') else 'a node and its volumes'}")
-    is_about_the_node = not pod["spec"].get("nodeName") or problem.startswith("FailedMount")
+        return waiting(ref, f"{name} waits for {'its images' if pod['spec'].get('nodeName') else 'a node and its volumes'}")
+    is_about_a_share = problem.startswith("FailedMount") and "hostPath" not in problem and has_shares(pod["spec"])
+    is_about_the_node = not pod["spec"].get("nodeName") or (problem.startswith("FailedMount") and not is_about_a_share)
     if is_about_the_node and waits_for_device(context, running_spec(member, context.get(member.ref("target")).object)):
         return warn(f"{name} cannot run on Talos before its device is there: {problem}", cluster="target")
-    if not is_refused(pod) and context.seconds_since(since) < _LASTING:
-        return _waiting(ref, f"{name}: {problem}")
+    if not is_refused(pod) and context.seconds_since(since) < LASTING:
+        return waiting(ref, f"{name}: {problem}")
+    if is_about_a_share:
+        may_open_later = context.app is not None and context.app.while_stopped
+        return (warn if may_open_later else block)(f"Talos cannot mount a share of {name}: {problem}", _MOUNT, cluster="target")
+    return _refusal(member, pod, problem, context)
+
+
+def _refusal(member: Member, pod: Spec, problem: str, context: Context) -> CheckResult:
+    name = f"{member.kind} {member.name}"
     if "Pull" in problem and imported_images(context, member.ref("source")):
         return block(f"{name} runs an image that comes from no registry, and Talos lacks it: {problem}", _IMPORT, cluster="target")
     if value_at(pod, "status.reason") == "SysctlForbidden":
@@ -236,11 +268,11 @@ def _answer(member: Member, pod: Spec, context: Context) -> CheckResult:
     return block(f"Talos cannot run a Pod of {name}: {problem}", fix, cluster="target")
 
 
-def _has_its_images(pod: Spec) -> bool:
+def has_its_images(pod: Spec) -> bool:
     return all(container["name"] in image_ids(pod) for container in pod["spec"]["containers"] if container.get("command") == COMMAND)
 
 
-def _problem_of(pod: Spec, ref: Ref, context: Context) -> str:
+def problem_of(pod: Spec, ref: Ref, context: Context) -> str:
     """What the cluster holds against a placeholder. That a container fails once it was created is intended."""
     uncreated = [status for status in value_at(pod, "status.containerStatuses") or () if not status.get("imageID")]
     problem = "; ".join(problems_of({"status": {**pod["status"], "containerStatuses": uncreated}}))
@@ -259,5 +291,5 @@ def _compare_imported(member: Member, pod: Spec, context: Context) -> CheckResul
     return ok()
 
 
-def _waiting(pod: Ref, why: str) -> CheckResult:
+def waiting(pod: Ref, why: str) -> CheckResult:
     return not_yet(why, Ref(pod.system, "Pod", pod.namespace, ""), "placeholders", **{RETRY_AFTER: _LOOK_AGAIN})

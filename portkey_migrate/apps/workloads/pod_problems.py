@@ -6,6 +6,7 @@ failed, and only shown on the operator's terminal.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, timedelta
 from typing import Any
@@ -24,6 +25,8 @@ from portkey_migrate.systems.kube import kube_of
 EVENTS_AFTER = 30.0  # seconds; a normal start is shorter and needs no extra request
 EVENTS_EVERY = 10.0  # seconds between two requests for events
 _MAX_TEXT = 400  # characters of a text from the cluster
+#: The kubelet names the whole command before the reason for a failed mount. It is long, and its options can have a password.
+_MOUNT_COMMAND = re.compile(r" Mounting command: .*? Output: ")
 _STARTING = frozenset({"ContainerCreating", "PodInitializing"})
 #: Reasons of a waiting container that no further attempt of the kubelet changes.
 _FINAL = frozenset({"ErrImageNeverPull", "InvalidImageName"})
@@ -202,4 +205,4 @@ def _when(event: Mapping[str, Any]) -> str:
 
 def _text(reason: Any, message: Any) -> str:
     parts = [" ".join(str(part).split()) for part in (reason, message) if part]
-    return visible(": ".join(parts))[:_MAX_TEXT]
+    return visible(_MOUNT_COMMAND.sub(": ", ": ".join(parts)))[:_MAX_TEXT]

@@ -63,6 +63,7 @@ DEBIAN_PACKAGES = (
     "python3",
     "python3-psycopg2",
     "rclone",
+    "docker-registry",
     "runc",
     "sqlite3",
     "sudo",

@@ -13,7 +13,7 @@ from portkey_migrate.moves.engine.entry_checks import run_checks
 from portkey_migrate.moves.engine.subjects import Subjects
 
 #: Checks whose failure lasts until somebody changes the app or the plan, unlike that of a Pod that is not ready.
-_LASTING = ("app-keeps-no-data", "host-paths-exist-on-talos", "statefulsets-keep-their-claims")
+_LASTING = ("app-keeps-no-data", "host-paths-exist-on-talos", "statefulsets-keep-their-claims", "talos-kernel-suffices")
 
 
 def blockers(subjects: Subjects) -> dict[str, list[CheckRecord]]:

@@ -1,0 +1,119 @@
+"""What containers can ask of a kernel, and Talos does not give them (facts/talos#what-the-kernel-lacks).
+
+No dry run shows it. Neither does a placeholder, whose container is meant to fail at its start.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.each_app import of_each_app
+from portkey_migrate.apps.nodes.on_talos import is_from_git
+from portkey_migrate.apps.nodes.talos_nodes import talos_runs
+from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.workloads.admission import spec_on_talos, starting_members
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ARGOCD
+from portkey_migrate.core.cluster.programs import Program, programs_of
+from portkey_migrate.core.cluster.workloads import BUILT_IN
+from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
+from portkey_migrate.core.model import Member, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn, worst_of
+from portkey_migrate.core.steps import inventory_of
+
+
+class Lack(NamedTuple):
+    affects: Callable[[Program], bool]
+    what: str  # follows the name of the container
+    remedy: str
+    prevents_start: bool = False
+
+
+def _is_privileged(program: Program) -> bool:
+    return bool(value_at(program.spec, "securityContext.privileged"))
+
+
+def _adds(program: Program, capability: str) -> bool:
+    return capability in map(str.upper, value_at(program.spec, "securityContext.capabilities.add") or ())
+
+
+def _mounts(program: Program, pattern: str) -> bool:
+    mounted = {mount["name"] for mount in program.spec.get("volumeMounts") or ()}
+    paths = (value_at(volume, "hostPath.path") or "" for volume in program.pods.get("volumes") or () if volume["name"] in mounted)
+    return any(re.fullmatch(f"({pattern})(/.*)?", path) for path in paths)
+
+
+def _may_use_legacy_iptables(program: Program) -> bool:
+    """NET_ADMIN alone is no sign of it: DNS and DHCP servers have that too."""
+    if not _adds(program, "NET_ADMIN") and not _is_privileged(program):
+        return False
+    is_vpn = re.search("wg-easy|wireguard|vpn", program.short_image) or _mounts(program, "/dev/net/tun|(/usr)?/lib/modules")
+    return bool(is_vpn) or any("iptables-legacy" in text for text in program.texts)
+
+
+LACKS = (
+    Lack(
+        lambda program: _adds(program, "SYS_MODULE") and not _is_privileged(program),
+        "cannot start on Talos, which gives SYS_MODULE to no container",
+        "remove SYS_MODULE from `capabilities.add`. Talos has WireGuard built in, and loads other modules by `machine.kernel.modules`",
+        prevents_start=True,
+    ),
+    Lack(
+        lambda program: _adds(program, "SYS_BOOT") and not _is_privileged(program),
+        "cannot start on Talos, which gives SYS_BOOT to no container",
+        "remove SYS_BOOT from `capabilities.add`",
+        prevents_start=True,
+    ),
+    Lack(
+        _may_use_legacy_iptables,
+        "may use iptables-legacy, which fails on Talos",
+        "if `iptables --version` in the container prints `legacy`, let the app use `iptables-nft` or `nft`",
+    ),
+    Lack(
+        lambda program: _mounts(program, "(/var)?/run/dbus"),
+        "mounts the D-Bus of its node, and Talos has no Bluetooth",
+        "if the app uses Bluetooth, give it an adapter on the network, such as a Bluetooth proxy of ESPHome",
+    ),
+)
+
+
+@check(real_case="test_day_before.py::test_each_refusal_ends_with_its_remedy", needs_target=False, sources="facts/talos#what-the-kernel-lacks")
+@of_each_app
+def talos_kernel_suffices(context: Context) -> CheckResult:
+    """No container adds a capability that Talos refuses. It warns of signs of Bluetooth and of iptables-legacy, which Talos lacks."""
+    inventory = inventory_of(context)
+    starting = starting_members(inventory)
+    results: list[CheckResult] = []
+    for member in inventory.members:
+        if member in starting or member.kind not in BUILT_IN:
+            results += _problems(context, member)
+    return worst_of(results, ok("no container asks for what the kernel of Talos lacks"))
+
+
+def _problems(context: Context, member: Member) -> Iterator[CheckResult]:
+    for program in read_assignment(context, context.app).programs_of(ObjectKey(member.kind, member.namespace, member.name)):
+        for lack in (lack for lack in LACKS if lack.affects(program)):
+            what = f"{member.kind} {member.name} (container {program.name}) {lack.what}"
+            if not lack.prevents_start:
+                yield warn(what, lack.remedy, **{FOR_THE_QUESTION: f"{what}."})
+            elif member.kind not in BUILT_IN or any(map(lack.affects, programs_of(spec_on_talos(context, member)))):
+                yield _refusal(context, member, what, lack.remedy)
+
+
+def _refusal(context: Context, member: Member, what: str, remedy: str) -> CheckResult:
+    inventory = inventory_of(context)
+    has_copy = talos_runs(context) and member.kind in BUILT_IN and context.exists(member.ref("target"))
+    if is_from_git(context) or inventory.installed:
+        fix: list[Fix] = [FileEdit(f"in the definition of the app, {remedy}")]
+    else:
+        fix = [Fix(f"{remedy}:"), *kubectl_lines(context, "source", ["-n", member.namespace, "edit", member.kind.lower(), member.name])]
+    if has_copy and not inventory.installed:
+        fix.append(Fix("then remove the copy that Talos has", back_to_planned(context.subject)))
+    # Git can have another definition for Talos. One by one, the check sees that before the downtime.
+    may_differ = context.uses("target", ARGOCD) and inventory.applications and member.kind in BUILT_IN and context.plan.all_at_once is None
+    return (warn if (may_differ or inventory.installed) and not has_copy else block)(what, fix)

@@ -1,0 +1,1 @@
+"""What K3s can prove before everything moves at once, when no Talos exists that could be asked."""

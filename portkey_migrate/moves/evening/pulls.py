@@ -1,0 +1,133 @@
+"""Lets a kubelet of K3s ask the registries for the images of an app. Only it has the mirrors, logins and certificates that a pull uses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from portkey_migrate.apps.images import digest, digests_of, image_ids
+from portkey_migrate.apps.nodes.node_liveness import nodes_of
+from portkey_migrate.apps.objects.copying import pins_images
+from portkey_migrate.apps.storage.helper_pods import placed
+from portkey_migrate.apps.workloads.admission import starting_members
+from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, Spec, label_of
+from portkey_migrate.apps.workloads.placeholders import (
+    LABEL_FIELD,
+    LASTING,
+    LONGEST_PULL,
+    EndPlaceholder,
+    MakePlaceholder,
+    has_its_images,
+    problem_of,
+    waiting,
+)
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.own_pods import OF_A_HELPER
+from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.items import Item
+from portkey_migrate.core.model import AppInventory, Change, Fields, Member
+from portkey_migrate.core.model.results import CheckResult, ok, skip
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.moves.evening.image_sources import is_from_disk, lost_image, save_image, specs_of
+
+_OF_THE_POD = ("nodeName", "nodeSelector", "tolerations", "serviceAccountName", "imagePullSecrets")
+#: Each profile of Pod Security allows such a container.
+_RESTRICTED = {
+    "runAsNonRoot": True,
+    "runAsUser": 65534,
+    "seccompProfile": {"type": "RuntimeDefault"},
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+}
+
+
+class AskRegistries(MakePlaceholder):
+    """Creates a placeholder that always pulls, and waits for its images. It has no volume, port or device, so it fits beside the app."""
+
+    kind = "ask-registries"
+    timeout = 2 * LONGEST_PULL
+
+    @property
+    def batch(self) -> str:
+        return self.kind
+
+    def _member(self, context: Context) -> Member:
+        place = (self.workload, self.namespace, self.member)
+        return next(member for member in inventory_of(context).members if (member.kind, member.namespace, member.name) == place)
+
+    def _candidates(self, context: Context) -> Iterator[Fields]:
+        """The second one is for a quota that demands requests and limits."""
+        member = self._member(context)
+        images = images_to_pull(context, member)
+        if not images:
+            return
+        spec = {field: value for field, value in specs_of(context, member)[0].items() if field in _OF_THE_POD}
+        spec |= {"terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(self.timeout)}
+        if nodes := nodes_of(context.pods(member.ref("source"))):
+            spec["nodeName"] = nodes[0]  # it has the layers already
+        for resources in ({}, dict.fromkeys(("requests", "limits"), OF_A_HELPER["requests"])):
+            common = {"imagePullPolicy": "Always", "command": COMMAND, "securityContext": _RESTRICTED, "resources": resources}
+            containers = [{"name": f"image-{n}", "image": image, **common} for n, image in enumerate(images)]
+            yield {LABEL_FIELD: label_of(self.workload, self.member), **placed({**spec, "containers": containers}, {})}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.before is not None and change.after is None:
+            return super().verify(change, context)
+        name = f"{self.workload} {self.member}"
+        pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)
+        if pod is None and not images_to_pull(context, self._member(context)):
+            return skip(f"{name} has no image from a registry")
+        if pod is None:
+            return self._not_asked(self._admitted_pod(context)[1] or "its placeholder was deleted", context)
+        if has_its_images(pod):
+            return ok(f"the registries have the images of {name}")
+        problem = problem_of(pod, change.ref, context)
+        if not problem or context.seconds_since(f"problem of {pod['metadata']['uid']}") < LASTING:
+            return waiting(change.ref, problem or f"K3s asks the registries for the images of {name}")
+        return self._failed_pull(pod, problem, context) if "Image" in problem else self._not_asked(problem, context)
+
+    def _not_asked(self, why: str, context: Context) -> CheckResult:
+        what = f"it is unknown whether a registry has the images of {self.workload} {self.member}: {why}"
+        return lost_image(context, what, f"let K3s run one more Pod in namespace {self.namespace}")
+
+    def _failed_pull(self, pod: Spec, problem: str, context: Context) -> CheckResult:
+        member = self._member(context)
+        own_names = images_to_pull(context, member)
+        fix = [Fix("if the registry is down or refuses the login, correct that. If it has dropped this build, name a digest that it has")]
+        for container in pod["spec"]["containers"]:
+            if container["name"] not in image_ids(pod):
+                fix += save_image(context, member, own_names.get(container["image"], container["image"]))
+        what = f"Talos could not pull an image of {self.workload} {self.member}, because K3s cannot: {problem}"
+        return lost_image(context, what, fix, is_certain=pins_images(inventory_of(context)))
+
+
+def images_to_pull(context: Context, member: Member) -> dict[str, str]:
+    """What to ask the registry for → the image as the workload names it. An app with data gets the digests that it runs."""
+    digests = _tags_in_use(context)
+    if pins_images(inventory_of(context)):
+        digests |= digests_of(context.pods(member.ref("source"), ended=True))
+    images = {}
+    for spec in specs_of(context, member):
+        for image in (container["image"] for container in containers_of(spec) if not is_from_disk(context, member, container)):
+            images[f"{image}@{digests[image]}" if image in digests and not digest(image) else image] = image
+    return images
+
+
+def _tags_in_use(context: Context) -> dict[str, str]:
+    """The digests of the images that Pods take from their node. A pull of such a tag could give them a newer build at their next start."""
+    digests = {}
+    for pod in context.list("source", "Pod"):
+        kept = {container["image"] for container in containers_of(pod["spec"]) if container.get("imagePullPolicy") != "Always"}
+        digests |= {image: found for image, found in digests_of([pod]).items() if image in kept}
+    return digests
+
+
+def ask_registries(inventory: AppInventory) -> list[AskRegistries]:
+    operated = [member for member in inventory.members if member.kind not in BUILT_IN]
+    members = [] if inventory.installed else [*starting_members(inventory), *operated]
+    return [AskRegistries("source", "first", member.kind, member.namespace, member.name, 0) for member in members]
+
+
+def try_pulls(inventory: AppInventory) -> list[Item]:
+    asking = ask_registries(inventory)
+    return [*asking, *(EndPlaceholder(step.side, step.turn, step.workload, step.namespace, step.member, step.replica) for step in asking)]

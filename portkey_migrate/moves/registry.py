@@ -24,6 +24,7 @@ from portkey_migrate.apps.workloads import (
     admission,
     cron_jobs,
     host_paths,
+    kernel,
     local_starts,
     placeholders,
     running_app,
@@ -57,6 +58,7 @@ from portkey_migrate.machines.talos import corrections
 from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import steps as talos_steps
+from portkey_migrate.moves.evening import dry_runs, image_sources, pulls
 from portkey_migrate.moves.finish import leftovers
 from portkey_migrate.moves.readiness import permissions, prerequisites, whole_plan
 from portkey_migrate.moves.recipes import adopted
@@ -84,7 +86,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles, placeholders, local_starts, host_paths, sysctls, local_time_check, local_time_copies,
+    start_obstacles, placeholders, local_starts, host_paths, kernel, sysctls, local_time_check, local_time_copies,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
@@ -98,6 +100,7 @@ MODULES = (
     proxmox_checks, devices, restore, snapshots, proxmox_steps,
     talos_checks, corrections, talos_disks, talos_installation, talos_steps,
     # moves
+    dry_runs, image_sources, pulls,
     leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_steps, trial_volumes,
 )  # fmt: skip
 

@@ -16,7 +16,7 @@ from tests.e2e.test_ordinary_apps import download, import_image
 home = test_all_at_once.home
 
 REGISTRY = f"{COMPUTER}:5001"
-PASSWORD = "not-a-real-password"  # noqa: S105 - of a registry that this test starts
+PASSWORD = "not-a-real-password"
 HTPASSWD = "owner:$2y$05$abcdefghijklmnopqrstuudLYPY/O3Omal5/C.k5.n2dNOG5VmjFK\n"
 
 
@@ -32,7 +32,7 @@ def repositories(home, machine, site, tmp_path):
     }
     (tmp_path / "registry.json").write_text(json.dumps(settings))
     site.computer.start("own-registry", ["docker-registry", "serve", tmp_path / "registry.json"])
-    hosts = next(machine.folder.glob("*/registries"), machine.folder / "registries") / REGISTRY / "hosts.toml"
+    hosts = machine.folder / "node/registries" / REGISTRY / "hosts.toml"
     hosts.parent.mkdir()
     hosts.write_text(f'server = "http://{REGISTRY}"\n[host."http://{REGISTRY}"]\n')
     wait_for("the registry", lambda: download(REGISTRY, "/"))

@@ -1,4 +1,4 @@
-"""What containers can ask of a kernel, and Talos does not give them (facts/talos#what-the-kernel-lacks).
+"""What containers can ask of a kernel, and Talos does not give them (facts/kubernetes#the-kernel-of-talos).
 
 No dry run shows it. Neither does a placeholder, whose container is meant to fail at its start.
 """
@@ -82,7 +82,7 @@ LACKS = (
 )
 
 
-@check(real_case="test_day_before.py::test_each_refusal_ends_with_its_remedy", needs_target=False, sources="facts/talos#what-the-kernel-lacks")
+@check(real_case="test_day_before.py::test_each_refusal_ends_with_its_remedy", needs_target=False, sources="facts/kubernetes#the-kernel-of-talos")
 @of_each_app
 def talos_kernel_suffices(context: Context) -> CheckResult:
     """No container adds a capability that Talos refuses. It warns of signs of Bluetooth and of iptables-legacy, which Talos lacks."""

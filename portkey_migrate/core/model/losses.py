@@ -16,6 +16,7 @@ LOSSES = {
     "policy-peers": "connections that a NetworkPolicy admits on K3s, and not with Cilium",
     "calls": "calls to an app that Pods on Talos cannot reach",
     "local-time": "the time zone of K3s, where the move cannot carry it",
+    "images": "an image that no registry was shown to have for Talos, if everything moves at once",
     "node-labels": "the node that a workload asks for",
     "routes": "routes whose controller or Gateway the plan does not give to Talos",
     "tunnels": "a machine's tunnel, such as WireGuard or Tailscale",

@@ -24,6 +24,8 @@ from portkey_migrate.data import recipe as volumes
 from portkey_migrate.data.exports.steps import ExportObjects
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
+from portkey_migrate.moves.evening.dry_runs import MakeBaselineNamespace
+from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
 from portkey_migrate.moves.recipes import arrival
 from portkey_migrate.moves.recipes.stop_and_start import (
     OUTAGE_STATES,
@@ -63,6 +65,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
     return {
         "done": [
             *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", *before, *machines)),
+            *map(Check, ("talos-kernel-suffices", "copies-are-valid", "pods-pass-pod-security", "images-outlive-k3s")),
             *downloads(task),
             Check("names-lead-to-talos"),
             Check("downtime-is-within-limit"),
@@ -108,6 +111,9 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": [
             *volumes.check_disks(inventory),
+            MakeBaselineNamespace(),
+            Check("pods-pass-pod-security"),
+            *try_pulls(inventory),
             *_prepare_fence(inventory),
             *volumes.prepare_source(inventory),
             *back_up(inventory),
@@ -194,6 +200,7 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *undo(back_up(inventory)),
             *volumes.release_source(inventory),
             *undo(_prepare_fence(inventory)),
+            *undo([MakeBaselineNamespace(), *ask_registries(inventory)]),
         ],
     }
 

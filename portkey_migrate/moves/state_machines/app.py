@@ -67,6 +67,7 @@ PREPARATION = (
     "statefulsets-keep-their-claims",
     "stop-fits-the-limit",
     "storage-drivers-are-on-target",
+    "talos-kernel-suffices",
     "target-allows-the-sysctls",
     "target-enforces-policies",
     "target-gitops-is-paused",
@@ -123,6 +124,7 @@ CUTOVER = (
     "statefulsets-keep-their-claims",
     "stop-fits-the-limit",
     "storage-drivers-are-on-target",
+    "talos-kernel-suffices",
     "target-admits-the-pods",
     "target-allows-the-sysctls",
     "target-enforces-policies",
@@ -133,6 +135,8 @@ CUTOVER = (
     "volsync-is-idle",
     "volume-is-retained",
 )
+#: If everything moves at once, K3s answers in the place of Talos. `begin-downtime` asks again, while all apps still run.
+PREPARATION_AT_ONCE = tuple(sorted((*PREPARATION, "copies-are-valid", "images-outlive-k3s")))
 #: Before an app stops, if everything moves at once. `plan-can-finish` runs them for all apps before the first one stops.
 STOP_AT_ONCE = (
     "host-paths-exist-on-talos",
@@ -198,7 +202,7 @@ ONE_BY_ONE = Lifecycle(
 ALL_AT_ONCE = ONE_BY_ONE._replace(
     gates=("prepared", "transferred", "protected", "committed"),
     arrows=(
-        advance("planned", "prepared", *PLAN_ALLOWS_IT, "operator-can-answer", checks=PREPARATION),
+        advance("planned", "prepared", *PLAN_ALLOWS_IT, "operator-can-answer", checks=PREPARATION_AT_ONCE),
         advance("prepared", "quiesced", *PLAN_ALLOWS_IT, "prepared-objects-exist", "operator-can-answer", "window-is-open", checks=STOP_AT_ONCE),
         advance("quiesced", "transferred"),
         advance("transferred", "started", *PLAN_ALLOWS_IT, "operator-can-answer"),

@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.apps.images import images_are_equal
 from portkey_migrate.apps.nodes.placement import requests_of
-from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, placeholder_spec
+from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, placeholder_spec, with_shares
 from portkey_migrate.apps.workloads.placeholders import MakePlaceholder, PullImages, target_can_run_the_pods
 from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.model import Observation, unflatten
@@ -136,3 +136,12 @@ def test_failed_pull_stops_a_rollback_until_the_workload_has_another_image(clust
     assert step.verify(change, context).verdict == "block"
     on_k3s["image"] = "another:1"
     assert step.verify(change, context.refresh()).verdict == "warn"
+
+
+def test_shares_are_read_only_also_for_the_kubelet():
+    """Otherwise it could give their files to the `fsGroup` of the Pod."""
+    sources = [{"name": "films", "nfs": {"server": "nas", "path": "/films"}}, {"persistentVolumeClaim": {"claimName": "music"}}]
+    spec = with_shares(placeholder_spec({"containers": [{"name": "main"}]}, [], {}), sources)
+    films, music = spec["volumes"]
+    assert (films["nfs"]["readOnly"], music["persistentVolumeClaim"]["readOnly"]) == (True, True)
+    assert [mount["readOnly"] for mount in spec["containers"][0]["volumeMounts"]] == [True, True]

@@ -12,7 +12,7 @@ app:
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
     local-time-is-kept host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move
-    target-allows-the-sysctls target-enforces-policies
+    talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
@@ -24,7 +24,7 @@ app:
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
-    target-allows-the-sysctls target-enforces-policies
+    talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
@@ -35,7 +35,7 @@ app:
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
-    target-allows-the-sysctls target-enforces-policies
+    talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
@@ -50,7 +50,7 @@ app:
   complete forgotten stays: talos-can-be-changed operator-can-answer
   resolve forgotten stays: operator-agrees
 app, all at once:
-  advance planned prepared: *app-prepared
+  advance planned prepared: [*app-prepared, copies-are-valid images-outlive-k3s]
   advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer

@@ -44,7 +44,7 @@ LIFECYCLES = {
 }
 #: (lifecycle, trigger, source, dest) → the guards that must stop it.
 REQUIRED = {
-    (name, *arrow.replace("stays", "").split(" ")): guards.split()
+    (name, *arrow.replace("stays", "").split(" ")): (guards if isinstance(guards, str) else " ".join(guards)).split()
     for name, arrows in yaml.safe_load((Path(__file__).parent / "required_guards.yaml").read_text()).items()
     for arrow, guards in arrows.items()
 }

@@ -29,6 +29,8 @@ _STEPS = (
     ("Create its objects on Talos", "Delete its objects on Talos", "object secret labelled-secret zone-files staged-sync link-top-folder"),
     ("Create its objects on Talos", "Delete its objects on Talos", "retain volume claim empty-claim missing-claim folder-volume folder-claim"),
     ("Create placeholders on Talos", "", "placeholder"),
+    ("Ask the registries for its images", "", "ask-registries"),
+    ("", "", "baseline-namespace"),
     ("Pull its images on K3s", "", "pull-images"),
     ("Start the relays", "Remove the relays", "relay relay-secret relay-policy to-service to-policy follower-service sender-service"),
     ("Update the relays", "", "renew update start-new-pods"),

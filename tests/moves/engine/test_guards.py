@@ -287,7 +287,7 @@ def test_phase_names_each_done_when_check_that_fails(harness, monkeypatch):
 
 @pytest.mark.parametrize(
     ("command", "model", "guard"),
-    [(advance("started"), forward.Advance, repeat.Repeat, "needs-are-met"), (rollback("planned"), back.Rollback, "nobody-needs-it")],
+    [(advance("started"), forward.Advance, "needs-are-met"), (rollback("planned"), back.Rollback, "nobody-needs-it")],
 )
 def test_trigger_guards_records_acts_and_commits_in_this_order(harness, monkeypatch, command, model, guard):
     harness.run(advance("prepared"))

@@ -47,10 +47,20 @@ def running_digests(context: Context, workload: Ref) -> dict[str, str]:
     if workload.kind == "CronJob":
         images = _images_by_container(pod_spec(workload.kind, context.get(workload).object))
         pods = [pod for pod in pods if _images_by_container(pod["spec"]) == images]
-    elif not (pods := [pod for pod in pods if is_ready(pod)]) and (known := before_the_drain(context).get("digests")):
+    elif not (pods := [pod for pod in pods if is_ready(pod)]) and (known := _recorded_digests(context, workload)):
         images = _images_by_container(pod_spec(workload.kind, context.get(workload).object))
         return {name: known[image] for name, image in images.items() if image in known}
     return dict(found for pod in sorted(pods, key=lambda one: str(value_at(one, "metadata.creationTimestamp"))) for found in _digests(pod))
+
+
+def _recorded_digests(context: Context, workload: Ref) -> Mapping[str, str] | None:
+    """Image → the digest that ran, for a workload without a Pod. If everything moves at once, it is copied after it has stopped."""
+    recorded: Mapping[str, str] | None
+    if context.plan.all_at_once is not None and (before_the_stop := context.results.get("starts-need-no-registry")):
+        recorded = before_the_stop.values.get("digests", {}).get(f"{workload.kind}/{workload.namespace}/{workload.name}")
+    else:
+        recorded = before_the_drain(context).get("digests")
+    return recorded
 
 
 def running_tags(context: Context, workload: Ref) -> dict[str, str]:

@@ -54,7 +54,7 @@ from portkey_migrate.machines.proxmox import checks as proxmox_checks
 from portkey_migrate.machines.proxmox import devices, restore, snapshots
 from portkey_migrate.machines.proxmox import steps as proxmox_steps
 from portkey_migrate.machines.talos import checks as talos_checks
-from portkey_migrate.machines.talos import corrections
+from portkey_migrate.machines.talos import corrections, reachability
 from portkey_migrate.machines.talos import disks as talos_disks
 from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import steps as talos_steps
@@ -98,7 +98,7 @@ MODULES = (
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,
     proxmox_checks, devices, restore, snapshots, proxmox_steps,
-    talos_checks, corrections, talos_disks, talos_installation, talos_steps,
+    talos_checks, corrections, talos_disks, talos_installation, reachability, talos_steps,
     # moves
     dry_runs, image_sources, pulls,
     leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_steps, trial_volumes,

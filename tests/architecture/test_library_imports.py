@@ -24,7 +24,7 @@ PLACES: dict[str, tuple[str, ...]] = {
         "systems/local/certificate_details.py",
         "systems/talos/client_files.py",
     ),
-    "dns": ("systems/local/home_network.py",),
+    "dns": ("systems/k3s/probes.py", "systems/local/home_network.py"),
     "filelock": ("journal/lock.py",),
     "jinja2": ("commands/web/", "core/templates.py"),
     "kubernetes": ("systems/kube/",),

@@ -143,7 +143,13 @@ class Viewer:
         machines, records = self.plan.k3s_machines, list[CheckRecord]()
         if not machines or context.has_target or any(context.migration.reached(f"node/{name}", "detached") for name in machines):
             return []
-        for id_ in ("machine-firmware-fits", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room"):
+        for id_ in (
+            "machine-firmware-fits",
+            "machine-reaches-what-talos-needs",
+            "network-fits-talos",
+            "talos-gets-the-registries",
+            "talos-disks-have-room",
+        ):
             check = replace(registry.check_by_id(id_), blocks=self.plan.all_at_once is not None)
             try:
                 records += run_checks(context, "K3s", [check], lambda _: None)

@@ -69,7 +69,7 @@ class Link:
 
     name: str
     mac: str = ""  # the permanent address of a card
-    kind: str = ""  # bond, bridge, vlan, wireguard …; "": a card
+    kind: str = ""  # bond, bridge, vlan, wireguard, wifi …; "": a card with a cable
     mtu: int = 1500
     addresses: tuple[str, ...] = ()  # with the length of the prefix
     leased: bool = False  # its IPv4 address comes from DHCP
@@ -85,6 +85,7 @@ class Hardware:
     unread: str = ""  # why the machine could not be read
     time_servers: tuple[str, ...] = ()
     is_synchronized: bool = False  # its clock
+    search_domains: tuple[str, ...] = ()
 
     @property
     def erased_disks(self) -> list[Disk]:

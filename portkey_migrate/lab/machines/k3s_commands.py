@@ -68,7 +68,7 @@ def _id(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
     return done(f"{disk.content.get('uid', 0)}\n")
 
 
-@command(r"sudo -n sh -c (?P<quoted>.+)")
+@command(r"(?s)sudo -n sh -c (?P<quoted>.+)")
 def _sudo(world: Simulation, machine: Machine, disk: Disk, fields: Fields) -> Result:
     (line,) = shlex.split(fields["quoted"])
     return done("0\n") if line == "id -u" else run(world, machine, disk, line)
@@ -172,6 +172,8 @@ def _firmware(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:
 
 
 @command(r"(?P<what>timedatectl) show .+ \|\| true")
+@command(r"grep -shE '\^\((?P<what>search)\|domain\)' \S+ \|\| true")
+@command(r"ls -d \S+ /sys/class/net/\*/(?P<what>wireless) .+ \|\| true")
 @command(r"timeout 20 (?P<what>du) .+ \|\| true")
 @command(r"grep -sH '' /etc/rancher/k3s/(?P<what>registries)\.yaml \|\| true")
 def _fixed_output(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Result:
@@ -337,6 +339,24 @@ def _block_device(machine: Machine, name: str, disk: Disk) -> dict[str, Any]:
     partition = {"name": f"{name}1", "type": "part", "fstype": "xfs", "label": "EPHEMERAL" if disk.system == "talos" else None}
     identity = {"model": disk_model(disk), "serial": disk_serial(machine, disk) or None}
     return {"name": name, "type": "disk", "size": disk.gib * 1024**3, "ro": False, **identity, "children": [partition] if disk.system else []}
+
+
+@command(r"(?s)if command -v bash .+' probes (?P<calls>.+); else echo no bash; fi")
+def _probes(_: Simulation, __: Machine, ___: Disk, fields: Fields) -> Result:
+    """The lab has no datagrams: each server answers, and each name is 192.0.2.1."""
+    lines = []
+    for call in shlex.split(fields["calls"]):
+        match call.split():
+            case ["exchange", _, "53", query]:
+                reply = bytes.fromhex("0001 8180 0001 0001") + base64.b64decode(query)[8:] + bytes.fromhex("c00c 0001 0001 00000000 0004 c0000201")
+                lines.append(f"reply {base64.b64encode(reply).decode()}")
+            case ["exchange", _, _, request]:
+                lines.append(f"reply {request}")
+            case ["lookup", _]:
+                lines.append("192.0.2.1")
+            case _:
+                lines.append("reply")
+    return done("".join(f"{place} {line}\n" for place, line in enumerate(lines)))
 
 
 # ---- operating system ----

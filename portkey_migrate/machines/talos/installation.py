@@ -26,7 +26,7 @@ from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, n
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
-from portkey_migrate.systems.k3s.hardware import TUNNELS
+from portkey_migrate.systems.k3s.hardware import TUNNELS, WIFI
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.k3s_service import read_mappings
 from portkey_migrate.systems.registry import REGISTRY, parse, registry_of
@@ -37,12 +37,12 @@ from portkey_migrate.systems.talos.documents import documents_in, documents_of, 
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 
 _CASES = "test_talos_installation.py"
-_NAME_A_TIME_SERVER = file_lines(
+NAME_A_TIME_SERVER = file_lines(
     "# in a file that `target.machines.patches` lists:", "apiVersion: v1alpha1", "kind: TimeSyncConfig", "ntp: {servers: [ADDRESS]}"
 )
 
 
-def _of_each_machine(judge: Callable[[Context, Node, str, Hardware], Iterator[CheckResult]]) -> CheckFunction:
+def of_each_machine(judge: Callable[[Context, Node, str, Hardware], Iterator[CheckResult]]) -> CheckFunction:
     """The check has the worst of the results that `judge` yields for each node, its address and its hardware."""
 
     @wraps(judge)
@@ -81,7 +81,7 @@ def addresses_of_k3s(context: Context) -> set[str]:
     reads=("hosts",),
     sources="facts/talos#the-right-disk",
 )
-@_of_each_machine
+@of_each_machine
 def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """The disk that Talos will erase is known, and can be told from the other disks of the machine."""
     if node.vm:
@@ -101,10 +101,11 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
     losses=("tunnels",),
     sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers",
 )
-@_of_each_machine
+@of_each_machine
 def network_fits_talos(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     """Talos can get the network and the time servers that the machine has, and the addresses of the plan fit it."""
     yield from _time_servers(context, node, hardware)
+    yield from _wifi(context.plan, node, address, hardware)
     if node.config:
         yield skip(f"your own machine configuration has the network of {node.name}")
         return
@@ -115,11 +116,25 @@ def network_fits_talos(context: Context, node: Node, address: str, hardware: Har
     yield from _name_server(context, node, address)
 
 
+def _wifi(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
+    """A Wi-Fi card is no loss if a cable leads into the same network."""
+    wired = Hardware(links=tuple(link for link in hardware.links if link.kind != WIFI))
+    for card in (link for link in hardware.links if link.kind == WIFI):
+        if card == hardware.link_with(address):
+            fix = f"connect {node.name} by cable, move {address} to that card, restart K3s, and correct `mac` in phases/migration.yaml"
+            yield block(f"{node.name} has its address on the Wi-Fi card {card.name}, and Talos has no Wi-Fi", fix)
+        elif lost := [own for own in card.addresses if not network.with_prefix(wired, own.partition("/")[0])]:
+            why = f"only the Wi-Fi card {card.name} connects {node.name} to the network of {', '.join(lost)}, and Talos has no Wi-Fi"
+            yield (warn if plan.accepted_losses is None else block)(why, "connect that network by cable, or disconnect the card if no app needs it")
+
+
 def _lost_links(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     patch = f"configure it in a patch of {node.name} in phases/migration.yaml, or remove its addresses from the machine"
     if hardware.link_with(address) is None:
         yield block(f"no link of {node.name} has its address {address}", Fix(to_copy="ip address show"))
     for link in network.not_reproduced(hardware, address):
+        if link.kind == WIFI:
+            continue
         lost = f"Talos does not get the {link.kind} {link.name} of {node.name} ({', '.join(link.addresses)})"
         if link == hardware.link_with(address):
             yield block(lost, Fix(f"give {node.name} a machine configuration of your own in phases/migration.yaml", "config: FILE"))
@@ -157,11 +172,8 @@ def _time_servers(context: Context, node: Node, hardware: Hardware) -> Iterator[
     if node.config:
         yield from [warn(f"{node.config} lacks the time servers of {node.name}: {servers}", "add a TimeSyncConfig to it")] if servers else ()
     elif servers and addresses_of_k3s(context).issuperset(hardware.time_servers):
-        yield block(f"{node.name} gets the time only from {servers}, which ends with K3s", _NAME_A_TIME_SERVER)
-    elif not servers or not hardware.is_synchronized:
-        asked = ", ".join([*hardware.time_servers, "time.cloudflare.com"])
-        yield warn(f"no time server is known to answer, and Talos needs one. It will ask {asked}", _NAME_A_TIME_SERVER, **{ON_MACHINE: node.name})
-    else:
+        yield block(f"{node.name} gets the time only from {servers}, which ends with K3s", NAME_A_TIME_SERVER)
+    elif servers:
         yield ok(f"{node.name} keeps the time servers {servers}")
 
 
@@ -220,7 +232,7 @@ def talos_gets_the_time(context: Context) -> CheckResult:
     if sets_time(documents_of(node, plan)) or (old.is_synchronized and not node.config and {*old.time_servers} - {*time["servers"]}):
         return warn(f"{silent}; its configuration has other settings", cluster="talos")
     waiting = not_yet(f"{silent} (UDP port 123), and Talos would not start Kubernetes", waits_for="the time")
-    return waiting.changed(fix=_NAME_A_TIME_SERVER, values={RETRY_AFTER: 5.0, "cluster": "talos"})
+    return waiting.changed(fix=NAME_A_TIME_SERVER, values={RETRY_AFTER: 5.0, "cluster": "talos"})
 
 
 # ---- the installer image ----
@@ -285,7 +297,7 @@ _Settings = dict[tuple[str, str], list[str]]
 
 
 @check(real_case="test_host_settings.py::test_registries", reads=("hosts", "source"), sources="facts/k3s#registries")
-@_of_each_machine
+@of_each_machine
 def talos_gets_the_registries(context: Context, node: Node, address: str, _hardware: Hardware) -> Iterator[CheckResult]:
     """Your patches give Talos each mirror, login and certificate of K3s' registries.yaml that an image in use needs."""
     file, machine = service_of(context, node.name).registries_file, f"{node.name}@{address}"
@@ -301,6 +313,24 @@ def talos_gets_the_registries(context: Context, node: Node, address: str, _hardw
             if name.partition(":")[0] in ("localhost", "127.0.0.1", *addresses_of_k3s(context)):
                 yield warn(f"the registry {name} is on K3s, and Talos cannot pull from it while that is stopped")
     yield ok(f"Talos lacks nothing of {file}")
+
+
+def installer_hosts(node: Node, plan: Plan) -> list[str]:
+    """The hosts that Talos asks for its installer, without their ports: the mirrors, and then the registry itself unless that is turned off."""
+    image = parse(installer_of(node, plan).image)
+    if image is None:
+        return []
+    documents = documents_of(node, plan)
+    registry = _host(image.host)
+    entries: dict[str, Mapping[str, Any]] = {}
+    for document in documents:
+        entries.update(_entries(document, "machine.registries.mirrors"))
+        if document.get("kind") == _MIRROR:
+            entries[_host(document.get("name"))] = document
+    hosts = _lookup(_of_talos(documents), _MIRROR, registry) or []
+    if not entries.get(registry, entries.get("*", {})).get("skipFallback"):
+        hosts = [*hosts, image.host]
+    return [re.sub(r":\d+$", "", host).strip("[]") for host in hosts]
 
 
 def _hosts_in_use(context: Context, installer: str) -> list[str]:

@@ -61,7 +61,14 @@ def _begin(task: Task, inventory: None) -> Recipe:
         "vm-can-be-changed",
         "machine-firmware-fits",
     )
-    machines = ("talos-secrets-fit", "disk-for-talos-is-certain", "network-fits-talos", "talos-gets-the-registries", "talos-disks-have-room")
+    machines = (
+        "talos-secrets-fit",
+        "disk-for-talos-is-certain",
+        "network-fits-talos",
+        "talos-gets-the-registries",
+        "talos-disks-have-room",
+        "machine-reaches-what-talos-needs",
+    )
     return {
         "done": [
             *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", *before, *machines)),

@@ -19,6 +19,7 @@ CONVERSION = (
     "k3s-api-is-elsewhere",
     "k3s-service-can-be-controlled",
     "machine-firmware-fits",
+    "machine-reaches-what-talos-needs",
     "network-fits-talos",
     "node-disk-has-no-data",
     "permissions-suffice",

@@ -10,12 +10,14 @@ from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_interface
 from pathlib import PurePosixPath
+from shlex import quote
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
 from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.k3s.k3s_service import K3sService
 
 # ---- time servers ----
 # They come from timesyncd, chrony, ntpd and the leases of DHCP (facts/k3s#time-servers).
@@ -38,6 +40,30 @@ def parse_time_servers(text: str) -> tuple[tuple[str, ...], bool]:
     return tuple(sorted(names, key=lambda name: "pool" in name)), "NTPSynchronized=yes" in text
 
 
+# ---- search domains ----
+
+_SEARCH_LINE = "grep -shE '^(search|domain)' {} || true"
+_DOMAIN = re.compile(r"[\w-]+(\.[\w-]+)*", re.ASCII)
+
+
+def parse_search_domains(text: str) -> tuple[str, ...]:
+    """The domains of a resolv.conf, in which the last such line counts. systemd-resolved writes `search .` for none."""
+    lines = re.findall(r"(?m)^(?:search|domain)[ \t]([^#;\n]*)", text) or [""]
+    names = dict.fromkeys(name.rstrip(".").lower() for name in lines[-1].split())
+    return tuple(filter(_DOMAIN.fullmatch, names))
+
+
+def _search_domains(context: Context, machine: str) -> tuple[str, ...]:
+    """The machine's search domains, without those that K3s keeps from its Pods. On Talos, the Pods get all."""
+    hosts = hosts_of(context)
+    domains = parse_search_domains(hosts.output(machine, _SEARCH_LINE.format("/etc/resolv.conf")))
+    service = _service(context, machine) if domains else None
+    if service is None or not service.resolver_file:
+        return domains
+    of_pods = parse_search_domains(hosts.output(machine, _SEARCH_LINE.format(quote(service.resolver_file))))
+    return tuple(domain for domain in domains if domain in of_pods)
+
+
 # ---- the whole machine ----
 
 Object = Mapping[str, Any]
@@ -55,6 +81,9 @@ _SYSTEM_FOLDERS = ("/boot/efi", "/efi", "/etc/rancher", "/usr/local/bin", "/var/
 _OF_PODS = ("/var/lib/kubelet/", "/run/")
 _VIRTUAL_CARD = "veth"
 _ON_CARDS = ("vlan", "macvlan", "ipvlan")
+WIFI = "wifi"
+#: `ip` shows a Wi-Fi card like one with a cable.
+_WIFI_LINE = "ls -d /sys/class/net/*/phy80211 /sys/class/net/*/wireless 2>/dev/null || true"
 TUNNELS = ("wireguard", "tun")
 _OF_CLUSTER = ("flannel", "cilium", "wireguard.cali", "wg-v6.cali")
 
@@ -68,16 +97,25 @@ def read(context: Context, machine: str) -> Hardware:
         raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
     disks = tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks)
     servers, is_synchronized = parse_time_servers(hosts_of(context).output(machine, TIME_LINE))
-    return replace(found, disks=disks, time_servers=servers, is_synchronized=is_synchronized)
+    wireless = {PurePosixPath(path).parent.name for path in hosts_of(context).output(machine, _WIFI_LINE).splitlines()}
+    links = tuple(replace(link, kind=WIFI) if link.name in wireless else link for link in found.links)
+    return Hardware(disks, links, time_servers=servers, is_synchronized=is_synchronized, search_domains=_search_domains(context, machine))
+
+
+def _service(context: Context, machine: str) -> K3sService | None:
+    for role in ("server", "agent"):
+        with suppress(Blocked):  # it has the other role
+            return hosts_of(context).service(machine, role=role)
+    return None
 
 
 def _has_data_dir(context: Context, machine: str, disk: Disk) -> bool:
     """Whether K3s was told to keep its data on this disk."""
-    for role in ("server", "agent") if disk.mounts else ():
-        with suppress(Blocked):  # it has the other role
-            folder = PurePosixPath(hosts_of(context).service(machine, role=role).data_dir)
-            return any(folder.is_relative_to(target) or PurePosixPath(target).is_relative_to(folder) for target in disk.mounts)
-    return False
+    service = _service(context, machine) if disk.mounts else None
+    if service is None:
+        return False
+    folder = PurePosixPath(service.data_dir)
+    return any(folder.is_relative_to(target) or PurePosixPath(target).is_relative_to(folder) for target in disk.mounts)
 
 
 def parse(text: str) -> Hardware:

@@ -42,6 +42,7 @@ class K3sService(NamedTuple):
     fixed_server: str = ""
     port: int = 6443  # of its API, and so of the other servers
     registries_file: str = "/etc/rancher/k3s/registries.yaml"
+    resolver_file: str = ""  # what Pods get in place of the machine's resolv.conf
 
 
 def read_service(read: Read, machine: str, role: str) -> K3sService:
@@ -77,7 +78,16 @@ def read_service(read: Read, machine: str, role: str) -> K3sService:
     service = K3sService(unit, program if program == "k3s" else checked_path(program), checked_path(data_dir).rstrip("/"), config_file, server, fixed)
     if registries := _argument(words, "--private-registry") or configured.get("private-registry", ("", ""))[0]:
         service = service._replace(registries_file=registries)
+    if resolver_file := _resolver_file(words, configured, environment):
+        service = service._replace(resolver_file=resolver_file)
     return service._replace(port=int(port)) if port.isdecimal() else service
+
+
+def _resolver_file(words: Sequence[str], configured: Mapping[str, tuple[str, str]], environment: Mapping[str, str]) -> str:
+    """The option `resolv-conf` of K3s, or of its kubelet."""
+    arguments = " ".join([configured.get("kubelet-arg", ("", ""))[0], *words])
+    named: list[str] = re.findall(rf"resolv-conf[= ]({_PATH.pattern})", arguments)
+    return named[-1] if named else configured.get("resolv-conf", ("", ""))[0] or environment.get("K3S_RESOLV_CONF", "")
 
 
 def show_units(read: Read, names: Sequence[str], properties: Sequence[str]) -> dict[str, Properties]:

@@ -19,6 +19,7 @@ from portkey_migrate.systems import cilium
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import Document, documents_in, documents_of, merged, sets_time
 from portkey_migrate.systems.talos.existing_volumes import mount_options
+from portkey_migrate.systems.talos.network_services import DEFAULT_TIME_SERVER, decides_search_domains
 
 #: The name of the main card in the configuration. A link keeps it even if Linux gives it another name.
 MAIN_LINK = "net0"
@@ -28,7 +29,6 @@ _CONTRACT = "v1.13"
 _NO_EXTENSIONS = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 _LOCAL_PATH, _LONGHORN = "local-path-provisioner", "/var/lib/longhorn"
 _SECOND_METRIC = 2048  # a default route that DHCP gives another card comes after that of the main card
-_DEFAULT_TIME_SERVER = "time.cloudflare.com"
 _UNREAD = Hardware()
 #: These have to fit together, so a patch with one of them decides all (facts/talos#the-address-of-a-node).
 _ADDRESS_KEYS = ("machine.kubelet.nodeIP", "machine.kubelet.extraArgs.node-ip", "cluster.etcd.advertisedSubnets", "cluster.etcd.listenSubnets")
@@ -58,6 +58,7 @@ class Setup:
     cards: tuple[Mapping[str, Any], ...] = ()  # what the old system had besides `address` and `gateway`, see `network.cards`
     time_servers: tuple[str, ...] = ()
     serves_services: bool = False  # Services of type LoadBalancer get the address of this machine
+    search_domains: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, node: Node, plan: Plan, *, address: str, mac: str, disk: str, hardware: Hardware = _UNREAD) -> Setup:
@@ -82,6 +83,7 @@ class Setup:
             cards=() if network.is_patched(node, plan) else tuple(network.cards(hardware, own_address, plan)),
             time_servers=hardware.time_servers,
             serves_services=cilium.serves_at_nodes(plan),
+            search_domains=hardware.search_domains,
         )
 
     @property
@@ -130,9 +132,12 @@ class Setup:
         if mount := _longhorn_mount(patched):
             yield {"machine": {"kubelet": mount}}
         if self.time_servers and not sets_time(patched):
-            yield _document("TimeSyncConfig", ntp={"servers": [*dict.fromkeys((*self.time_servers, _DEFAULT_TIME_SERVER))]})
-        if self.nameserver:
-            yield _document("ResolverConfig", nameservers=[{"address": self.nameserver}])
+            yield _document("TimeSyncConfig", ntp={"servers": [*dict.fromkeys((*self.time_servers, DEFAULT_TIME_SERVER))]})
+        resolver: dict[str, Any] = {"nameservers": [{"address": self.nameserver}]} if self.nameserver else {}
+        if self.search_domains and not decides_search_domains(patched):
+            resolver["searchDomains"] = {"domains": [*self.search_domains]}
+        if resolver:
+            yield _document("ResolverConfig", **resolver)
         if not any(document.get("kind") == "UserVolumeConfig" and document.get("name") == _LOCAL_PATH for document in patched):
             yield _document("UserVolumeConfig", name=_LOCAL_PATH, volumeType="directory", **mount_options(self.talos))
 

@@ -5,6 +5,7 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from http.server import ThreadingHTTPServer
@@ -159,8 +160,12 @@ class Machine(Host):
         self.stop_all()
 
 
+def start_time_server(computer):
+    computer.start("time", [sys.executable, "-I", Path(__file__).with_name("time_server.py"), COMPUTER])
+
+
 class Site:
-    """The network with its resolver and its image registry, which both run on the operator's computer."""
+    """The network with its resolver, its time server and its image registry, which all run on the operator's computer."""
 
     def __init__(self, folder):
         self.folder, self.logs = folder, folder / "logs"
@@ -174,7 +179,8 @@ class Site:
         self._start_resolver()
         self.registry = registry.Registry()
         self.serve(registry.PORT, self.registry.handler())
-        self.set_address(registry.NAME, COMPUTER)
+        start_time_server(self.computer)
+        self.set_addresses([registry.NAME, "time.cloudflare.com"], COMPUTER)
 
     def _start_resolver(self):
         folder = self.computer.folder

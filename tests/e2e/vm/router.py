@@ -1,12 +1,14 @@
 """What a home's router does for a machine that starts from the ISO: DHCP by dnsmasq, and the time by chrony."""
 
 from tests.e2e import programs
-from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.network import COMPUTER, start_time_server
 
 
 class Router:
     def __init__(self, computer):
+        """The site has no time server until `serve_time`."""
         self._computer = computer
+        computer.stop("time")
 
     def reserve_address(self, machine):
         """The lease names this computer as the gateway, the resolver and the time server."""
@@ -24,3 +26,4 @@ class Router:
     def stop(self):
         self._computer.stop("dhcp")
         self._computer.stop("time")
+        start_time_server(self._computer)

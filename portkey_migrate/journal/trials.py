@@ -6,7 +6,7 @@ import sqlite3
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from portkey_migrate.core.model.trials import JUDGING_STEP, NOT_TRIED, TRIAL, TrialResult, tried_app
+from portkey_migrate.core.model.trials import FAILED, JUDGING_STEP, NOT_TRIED, TRIAL, TrialResult, tried_app
 from portkey_migrate.journal.rows import Row, Transition, select
 
 _PREPARATION = "SELECT MAX(id) FROM transitions WHERE subject = ? AND leaves = 'planned'"
@@ -20,7 +20,7 @@ class Verdict(NamedTuple):
 class RecordedTrial(NamedTuple):
     at: datetime
     result: TrialResult | None  # None: it has not come to a verdict
-    is_left: bool  # Talos can still have objects of it
+    is_left: bool  # its cluster can still have objects of it
     obstacle: str = ""  # why it could not run
     last_verdict: Verdict | None = None  # its own, or else that of an earlier trial
 
@@ -30,6 +30,11 @@ class RecordedTrial(NamedTuple):
         if self.result is not None:
             return self.result.summary
         return "could not run" if self.obstacle else "has not come to its end"
+
+    @property
+    def failure(self) -> TrialResult | None:
+        """The last verdict, if that is a failure. A trial that cannot run does not undo it."""
+        return self.last_verdict.result if self.last_verdict is not None and self.last_verdict.result.outcome == FAILED else None
 
     def document(self) -> dict[str, Any]:
         """For `-o json`."""

@@ -63,6 +63,7 @@ from portkey_migrate.moves.finish import leftovers
 from portkey_migrate.moves.readiness import permissions, prerequisites, whole_plan
 from portkey_migrate.moves.recipes import adopted
 from portkey_migrate.moves.rollback import checks as rollback_checks
+from portkey_migrate.moves.trial import exports as trial_exports
 from portkey_migrate.moves.trial import steps as trial_steps
 from portkey_migrate.moves.trial import volumes as trial_volumes
 from portkey_migrate.traffic import dns, external_dns, name_servers, network_needs, own_connection, policies_on_talos, routes
@@ -101,7 +102,7 @@ MODULES = (
     talos_checks, corrections, talos_disks, talos_installation, reachability, talos_steps,
     # moves
     dry_runs, image_sources, pulls,
-    leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_steps, trial_volumes,
+    leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_exports, trial_steps, trial_volumes,
 )  # fmt: skip
 
 

@@ -187,11 +187,12 @@ class Session:
             Forget(subjects.full_lifecycle(subject), subject, FORGOTTEN, self.transitions.execution).fire()
         mark_restored(self.journal, id_)
         trial = self.journal.latest_trials().get(id_)
-        of_trial = ["Its trial stays on Talos until `migrate finish` removes it."] if trial is not None and trial.is_left else []
+        until = "on Talos until `migrate finish` removes it" if subjects.plan.all_at_once is None else "on K3s until the downtime"
+        of_trial = [f"Its trial stays {until}."] if trial is not None and trial.is_left else []
         return self._unless_outdated(Outcome(id_, FORGOTTEN, lines=(f"{id_} is {FORGOTTEN}", *of_trial)))
 
     def try_app(self, id_: str, *, keep: bool, limit: int) -> Outcome:
-        """Starts a prepared app on Talos for a test. `limit`: the bytes up to which a volume is copied."""
+        """Starts a prepared app for a test. `limit`: the bytes up to which a volume is copied."""
         self._doing(f"try {arguments(id_)}")
         refuse_unrestored(self.journal, id_)
         refuse_after_finish(self.journal, "be tried")

@@ -8,14 +8,16 @@ from dataclasses import dataclass, replace
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Hint, arguments
+from portkey_migrate.core.model import CLUSTERS, App
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.trials import FAILED, PASSED, RUN
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.core.text import duration, shell_line
 from portkey_migrate.moves.engine.planned_trial import how_to_accept
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
 from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
 from portkey_migrate.moves.trial.draft import Draft
+from portkey_migrate.moves.trial.on_k3s import LIFETIME
 from portkey_migrate.moves.triggers.forward import refuse_incomplete_rollback
 from portkey_migrate.systems.kube import kube_of
 
@@ -66,37 +68,49 @@ class Trial:
         headline = f"The trial of {self.app} {result.summary}"
         details = self.subjects.journal.latest_trials()[self.app].document()
         details |= {"namespace": namespace, "kept": forwards is not None, "portForward": forwards or []}
-        goes_on = f"It goes on running in the namespace {namespace}. What you change in it is thrown away."
+        is_on_k3s = judged.draft.side == "source"
+        how_long = f" for {duration(LIFETIME)}" if is_on_k3s else ""
+        goes_on = f"It goes on running{how_long} in the namespace {namespace}. What you change in it is thrown away."
         state = self._run.state_afterwards if forwards is None else goes_on
         kept = [
             *(f"To look at it: `{command}`" for command in forwards or ()),
             *([] if forwards is None else [f"To remove it: migrate rollback {arguments(self.app)}"]),
         ]
         if result.outcome == PASSED:
-            lines = (f"{headline}.", *result.sentences, state, *kept, f"Next, switch users over to Talos: migrate advance {arguments(self.app)}")
+            next_ = "Next in the plan" if is_on_k3s else "Next, switch users over to Talos"
+            others = _proposal(self.transitions) if is_on_k3s else []
+            lines = (f"{headline}.", *result.sentences, state, *kept, *others, f"{next_}: {self._run.move}")
             return Outcome(self.app, "prepared", lines=lines, details={"trial": details})
         hints = [Hint(f"migrate try {arguments(self.app)} --keep", "leaves it running")] if forwards is None else []
         hints.append(Hint(f"migrate try {arguments(self.app)}", "after a fix"))
         if result.outcome != FAILED:
-            hints.append(Hint(f"migrate advance {arguments(self.app)}", "moves it all the same"))
+            hints.append(Hint(self._run.move, "moves it all the same"))
         error = Refused(headline, why=" ".join(result.sentences), safe=state, hint=hints, log_excerpts=judged.logs)
-        app = app_to_try(self.subjects, self.subjects.find(self.app))
-        if result.outcome == FAILED and app is not None and app.trial == RUN:
+        app = self.subjects.plan.entry(self.app) if is_on_k3s else app_to_try(self.subjects, self.subjects.find(self.app))
+        if result.outcome == FAILED and isinstance(app, App) and app.trial == RUN:
             error.result = block(error.why, how_to_accept(app))
         return Outcome(self.app, "prepared", error.exit, tuple(kept), error, details={"trial": details})
 
 
 def with_proposal(outcome: Outcome, transitions: Transitions) -> Outcome:
     """Adds to the result of `advance` the first of its prepared apps that has had no trial, and can have one."""
+    if outcome.error is not None or not outcome.subject.startswith(("app/", "phase/")):
+        return outcome
+    only = outcome.subject if outcome.subject.startswith("app/") else ""
+    return replace(outcome, lines=(*outcome.lines, *_proposal(transitions, only)))
+
+
+def _proposal(transitions: Transitions, only: str = "") -> list[str]:
+    """A line for the first app that can have its first trial. `only`: the id of the app that is meant."""
     subjects = transitions.subjects
-    for app in subjects.journal.subjects() if outcome.error is None else ():
-        is_meant = (app.kind, app.state) == ("app", "prepared") and (outcome.subject == app.id or outcome.subject.startswith("phase/"))
-        if not is_meant or why_never_tried(subjects, app) or app.id in subjects.journal.latest_trials():
+    for app in subjects.journal.subjects():
+        if (app.kind, app.state) != ("app", "prepared") or only not in ("", app.id):
             continue
-        if TrialRun(transitions.execution, app.id, transitions.remove_trial, is_requested=False).can_begin():
-            purpose = "To run a trial ahead of the move" if app_to_try(subjects, app) else f"To test {app.name} on Talos first"
-            return replace(outcome, lines=(*outcome.lines, f"{purpose}: migrate try {arguments(app.id)}"))
-    return outcome
+        run = TrialRun(transitions.execution, app.id, transitions.remove_trial, is_requested=False)
+        if run.is_worth_proposing():
+            purpose = "To run a trial ahead of the move" if app_to_try(subjects, app) else f"To test {app.name} on {CLUSTERS[run.side]} first"
+            return [f"{purpose}: migrate try {arguments(app.id)}"]
+    return []
 
 
 def _port_forwards(context: Context, draft: Draft) -> Iterator[str]:
@@ -104,4 +118,4 @@ def _port_forwards(context: Context, draft: Draft) -> Iterator[str]:
     asked = [(address.partition(".")[0], address.rpartition(":")[2]) for place in draft.places.values() for address in [place.request["address"]]]
     ports = [(key.name, port["port"]) for key, spec in draft.services.items() for port in spec["ports"] if port.get("protocol", "TCP") == "TCP"]
     for local, (service, port) in enumerate(dict.fromkeys(asked or ports), _LOCAL_PORT):
-        yield f"{kube_of(context, 'target').kubectl()} {shell_line(['-n', draft.namespace, 'port-forward', f'svc/{service}', f'{local}:{port}'])}"
+        yield f"{kube_of(context, draft.side).kubectl()} {shell_line(['-n', draft.namespace, 'port-forward', f'svc/{service}', f'{local}:{port}'])}"

@@ -6,6 +6,8 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from portkey_migrate.core.model.changes import Side
+
 #: What a command can contain, for example `{target}`: the contexts of both clusters, the operator's Git checkout, and the folder with phases/.
 PLACEHOLDERS = ("source", "target", "repo", "plan")
 #: In the snapshot commands of an app: a name that is unique for each move.
@@ -82,3 +84,4 @@ class CopiedObjects:
     """The objects that a task copies to the target, or removes from it."""
 
     objects: tuple[str, ...]  # KIND/NAMESPACE/NAME; of `migrate finish` with SYSTEM/ before it
+    side: Side = "target"  # only a trial can have its objects on K3s

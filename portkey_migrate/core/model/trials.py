@@ -6,6 +6,8 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from portkey_migrate.core.model.changes import Side
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import duration
 
@@ -16,6 +18,11 @@ PASSED, FAILED, INCONCLUSIVE = "passed", "failed", "inconclusive"
 NOT_TRIED = "not-tried"  # in JSON, in place of an outcome
 RUN, ACCEPT_FAILURE, SKIP = "run", "accept-failure", "skip"  # the values of `trial` in a plan
 COPY_LIMIT = 5 * GIB  # a volume with more data starts empty
+
+
+def side_of_trials(strategy: str) -> Side:
+    """If everything moves at once, Talos exists only after K3s has stopped."""
+    return "source" if strategy == ALL_AT_ONCE else "target"
 
 
 def trial_task(app_id: str) -> str:

@@ -376,7 +376,10 @@ class AtOnce(Entry):
 
 
 Trial = Literal["run", "accept-failure", "skip"]
-_TRIAL = "`run`: the app is tried on Talos before its downtime, and a failure stops its move. `accept-failure`: it moves all the same."
+_TRIAL = (
+    "`run`: the app is tried on Talos before its downtime, and a failure stops its move. `accept-failure`: it moves all the same. "
+    "If everything moves at once, only `migrate try app NAME` starts a trial."
+)
 
 
 class Defaults(Entry):

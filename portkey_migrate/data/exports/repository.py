@@ -33,6 +33,7 @@ from portkey_migrate.systems.talos.private_folder import KeptFile, PrivateFolder
 EXPORTS: Final = "exports"
 BACKUP, TRIAL, RESTORE, HELPERS, OBJECTS = "backup", "trial", "restore", "helpers", "Objects"
 FIRST, LAST = "first", "last"  # exports: while the app runs, and after it has stopped
+FOR_A_TRIAL = "try"  # an export of `migrate try`. It is short, so the estimate of the downtime must not take it for the first one
 ALL = "all"  # of a removal: also the volume of the trial
 PASSWORD = "restic-password"  # noqa: S105 (the name of a file)
 _FILE, _HOST = "objects.json", "k3s"
@@ -51,7 +52,7 @@ class Job:
     namespace: str
     claim: str
     what: str  # BACKUP, TRIAL or RESTORE
-    copy: str  # FIRST or LAST: the export that it makes or restores
+    copy: str  # FIRST, LAST or FOR_A_TRIAL: the export that it makes or restores
 
     @property
     def ref(self) -> Ref:

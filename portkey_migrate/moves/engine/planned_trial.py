@@ -18,7 +18,7 @@ from portkey_migrate.core.errors import Blocked, LogExcerpt
 from portkey_migrate.core.hints import FileEdit, Hint, arguments
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.results import block
-from portkey_migrate.core.model.trials import ACCEPT_FAILURE, COPY_LIMIT, FAILED, PASSED, TrialResult
+from portkey_migrate.core.model.trials import ACCEPT_FAILURE, COPY_LIMIT, PASSED, TrialResult
 from portkey_migrate.journal.trials import RecordedTrial
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
@@ -49,8 +49,7 @@ def _is_current(run: TrialRun, trial: RecordedTrial) -> bool:
 
 
 def _unaccepted_failure(app: App, trial: RecordedTrial) -> TrialResult | None:
-    result = trial.last_verdict.result if trial.last_verdict is not None else None
-    return result if result is not None and result.outcome == FAILED and app.trial != ACCEPT_FAILURE else None
+    return trial.failure if app.trial != ACCEPT_FAILURE else None
 
 
 def _copy_limit(run: TrialRun, trial: RecordedTrial | None) -> int:

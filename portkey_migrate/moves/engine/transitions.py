@@ -33,7 +33,7 @@ from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
-from portkey_migrate.moves.engine import failed_moves
+from portkey_migrate.moves.engine import evening_trials, failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.engine.planned_trial import try_before_downtime
 from portkey_migrate.moves.engine.questions import rollback_keeps
@@ -101,6 +101,7 @@ class Transitions:
         self._report_changed_method(subject)
         self._report_shorter_soak(subject)
         self._refuse_invalid_goal(subject, to)
+        evening_trials.before_task(self.execution, subject, self.remove_trial)
         open_ = self.subjects.journal.open_transition(id_)
         if open_ is not None and open_.direction == "back":
             return self._rolled_back(id_, self._resume_rollback(subject, open_))

@@ -6,17 +6,19 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, NoReturn
 
+from portkey_migrate.apps.network.enforcement import enforcement_on_k3s
 from portkey_migrate.apps.network.plugins import policy_enforcer
 from portkey_migrate.apps.workloads.pod_problems import log_excerpts
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Interrupted, LogExcerpt, MigrateError, Refused, Unreachable, Usage
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Ref
-from portkey_migrate.core.model.trials import COPY_LIMIT, JUDGING_STEP, TRIAL, TrialResult, trial_task
+from portkey_migrate.core.model.trials import COPY_LIMIT, JUDGING_STEP, TRIAL, TrialResult, side_of_trials, trial_task
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
-from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_TRIAL, not_granted
+from portkey_migrate.moves.engine.trial_statements import why_never_tried
+from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_TRIAL, FOR_TRIAL_ON_K3S, not_granted
 from portkey_migrate.moves.trial.draft import Draft, read_draft, read_outline
 from portkey_migrate.moves.trial.recipe import namespace_of
 from portkey_migrate.moves.triggers.trial import RefuseTrial, StartTrial
@@ -43,13 +45,22 @@ class TrialRun:
     def __post_init__(self) -> None:
         self.subjects = self.execution.subjects
         self.task = trial_task(self.app)
+        self.side = side_of_trials(self.subjects.strategy(self.subjects.find(self.app)))
+
+    @property
+    def move(self) -> str:
+        """The command that moves the app."""
+        return f"migrate advance {arguments(self.app)}" if self.side == "target" else "migrate advance"
 
     @property
     def state_afterwards(self) -> str:
         return f"The trial is removed. {self.app} is prepared, and still runs on K3s."
 
-    def can_begin(self) -> bool:
-        """Whether nothing is known to keep the trial from running. It only reads."""
+    def is_worth_proposing(self) -> bool:
+        """Whether the app is prepared and has had no trial, and nothing is known to keep one from running. It only reads."""
+        app = self.subjects.find(self.app)
+        if app.state != "prepared" or why_never_tried(self.subjects, app) or self.app in self.subjects.journal.latest_trials():
+            return False
         try:
             read_outline(self._context_for_a_trial(), namespace_of(self.app), COPY_LIMIT)
         except (Refused, Unreachable):
@@ -95,9 +106,11 @@ class TrialRun:
     def _context_for_a_trial(self) -> Context:
         """The context of the app. Only `migrate try` takes the time to probe a network plugin that `migrate` does not know."""
         context = self.subjects.context(self.subjects.find(self.app))
-        if not self.is_requested and policy_enforcer(context, "target") == "":
+        if not self.is_requested and self.side == "source" and not enforcement_on_k3s(context).program:
+            raise Blocked("K3s does not enforce NetworkPolicies, which cut a trial off")
+        if not self.is_requested and self.side == "target" and policy_enforcer(context, "target") == "":
             raise Blocked("no program on Talos is known to enforce NetworkPolicies, which cut a trial off")
-        if lacking := [*map(str, not_granted(context, FOR_TRIAL))]:
+        if lacking := [*map(str, not_granted(context, FOR_TRIAL if self.side == "target" else FOR_TRIAL_ON_K3S))]:
             raise Blocked(f"missing permissions: {listed(lacking)}", why=f"{APPLY_ROLES}, with their rules for `migrate try`", hint="migrate roles")
         return context
 
@@ -105,7 +118,7 @@ class TrialRun:
         reason = error.result.message if error.result is not None else error.what
         task = self.subjects.find(self.task)
         RefuseTrial(self.subjects.full_lifecycle(task), task, "done", self.execution, _raise, "done", reason).fire()
-        hint = error.hint or Hint(f"migrate advance {arguments(self.app)}", "moves it without a trial")
+        hint = error.hint or Hint(self.move, "moves it without a trial")
         return Refused(f"{self.app} cannot be tried: {reason}", why=error.why, safe=safe, hint=hint)
 
 
@@ -115,10 +128,10 @@ def _raise(_transition: Transition, _task: Subject, error: MigrateError) -> NoRe
 
 def _logs(context: Context, draft: Draft) -> Iterator[LogExcerpt]:
     """Of the containers that are not ready. If these say nothing, or the app answers wrongly, any other one can say why."""
-    pods = context.list("target", "Pod", draft.namespace)
-    failing = [log for pod in pods for log in log_excerpts(context, Ref("target", "Pod", draft.namespace, pod["metadata"]["name"]), [pod])]
+    pods = context.list(draft.side, "Pod", draft.namespace)
+    failing = [log for pod in pods for log in log_excerpts(context, Ref(draft.side, "Pod", draft.namespace, pod["metadata"]["name"]), [pod])]
     yield from failing
     for pod in () if any(log.lines for log in failing) else draft.pods:
         for container in pod.spec["containers"]:
-            if lines := kube_of(context, "target").log_end(namespace=draft.namespace, pod=pod.name, container=container["name"])["lines"]:
+            if lines := kube_of(context, draft.side).log_end(namespace=draft.namespace, pod=pod.name, container=container["name"])["lines"]:
                 yield LogExcerpt(f"container {container['name']} of Pod {pod.name}", tuple(lines))

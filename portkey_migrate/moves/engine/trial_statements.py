@@ -2,35 +2,36 @@
 
 from __future__ import annotations
 
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import App
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.trials import ACCEPT_FAILURE, FAILED, INCONCLUSIVE, SKIP
+from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject
+from portkey_migrate.journal.trials import RecordedTrial
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.recipes.all_at_once import BEGIN
 
-_TALOS_COMES_LATER = "in this plan, Talos exists only after K3s has stopped"
-
 
 def app_to_try(subjects: Subjects, subject: Subject) -> App | None:
-    """The entry of an app on K3s that the plan tries. One without a downtime needs none: its move starts it on Talos while K3s serves."""
+    """The entry of an app on K3s that its move tries. One without a downtime needs none: its move starts it on Talos while K3s serves."""
     app = subjects.plan.entry(subject.id)
-    if not isinstance(app, App) or app.trial == SKIP or subject.serves == "target":
+    if not isinstance(app, App) or app.trial == SKIP or subject.serves == "target" or subjects.strategy(subject) != ROLLING:
         return None
     return app if subjects.method(subject).outage_states else None
 
 
 def why_never_tried(subjects: Subjects, subject: Subject) -> str:
     """What rules a trial out, whatever the clusters have; "" if nothing does."""
-    if subjects.strategy(subject) != ROLLING:
-        return _TALOS_COMES_LATER
+    if subjects.strategy(subject) != ROLLING and any((task.method, task.state) == (BEGIN.name, "done") for task in subjects.journal.subjects()):
+        return "the downtime of all apps has begun"
     return "the lab runs no code of an app" if subjects.journal.world.startswith("lab") else ""
 
 
 def for_the_question(subjects: Subjects, subject: Subject) -> list[str]:
     """Sentences for the question before a downtime or a switchover."""
-    if subject.method == BEGIN.name and any(app.trial != SKIP for app in subjects.plan.apps.values()):
-        return [f"No app was tried: {_TALOS_COMES_LATER}."]
+    if subject.method == BEGIN.name:
+        return _about_all_apps(subjects)
     app = app_to_try(subjects, subject)
     trial = subjects.journal.latest_trials().get(subject.id) if subject.serves != "target" else None
     if trial is None or trial.result is None:
@@ -39,6 +40,21 @@ def for_the_question(subjects: Subjects, subject: Subject) -> list[str]:
     if trial.result.outcome == FAILED and app is not None and app.trial == ACCEPT_FAILURE:
         return ["Its last trial failed, which the plan accepts."]
     return [f"Its last trial {trial.summary}.", *(trial.result.sentences[:1] if trial.result.outcome == INCONCLUSIVE else ())]
+
+
+def _about_all_apps(subjects: Subjects) -> list[str]:
+    trials = subjects.journal.latest_trials()
+    if not trials:
+        return ["No app was tried."]
+    apps = grouped((_outcome(app, trials.get(f"app/{name}")), name) for name, app in subjects.plan.apps.items())
+    return [*(f"{outcome}: {listed(names, len(names))}." for outcome, names in sorted(apps.items(), reverse=True)), "Talos itself was not tried."]
+
+
+def _outcome(app: App, trial: RecordedTrial | None) -> str:
+    if trial is None or trial.last_verdict is None:
+        return "Not tried"
+    is_accepted = trial.failure is not None and app.trial == ACCEPT_FAILURE
+    return f"Trial on K3s {trial.last_verdict.result.outcome}{', which the plan accepts' if is_accepted else ''}"
 
 
 def for_the_preview(subjects: Subjects, subject: Subject) -> str:

@@ -81,6 +81,7 @@ FOR_TRIAL = [
     for verb in verbs
     for kind in kinds
 ]
+FOR_TRIAL_ON_K3S = [permission._replace(side="source") for permission in FOR_TRIAL if permission.side == "target"]
 
 
 def permissions_of(context: Context) -> list[Permission]:
@@ -116,14 +117,16 @@ def optional_permissions(context: Context) -> list[Permission]:
         *operated,
         *of_helm,
         *grants,
-        *((*FOR_REFRESH, *_for_trial(context)) if inventory_of(context).strategy == ROLLING else ()),
+        *(FOR_REFRESH if inventory_of(context).strategy == ROLLING else ()),
+        *_for_trial(context),
     ]
 
 
 def _for_trial(context: Context) -> list[Permission]:
     """The printed roles have these if the plan asks for a trial. An app moves without them, untried."""
     is_planned = context.app is not None and context.app.trial != SKIP
-    return [permission._replace(without_it="") for permission in FOR_TRIAL] if is_planned else FOR_TRIAL
+    needed = FOR_TRIAL if inventory_of(context).strategy == ROLLING else FOR_TRIAL_ON_K3S
+    return [permission._replace(without_it="") for permission in needed] if is_planned else needed
 
 
 def uses_rbd(context: Context) -> bool:

@@ -2,4 +2,6 @@
 
 `draft.py` reads what the trial consists of, with `pods.py`, `volumes.py` and `isolation.py`. `recipe.py` puts the `steps.py` in order, and
 `verdict.py` judges what `probe.py` has seen from inside, with the names from `calls.py`. `moves/engine/trial_run.py` runs it.
+
+If everything moves at once, the same trial runs on K3s. `on_k3s.py` and `exports.py` have what differs in its Pods and its volumes.
 """

@@ -6,19 +6,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import Side, value_at
 from portkey_migrate.moves.trial.isolation import DNS_PORT
 
 Manifest = Mapping[str, Any]
 _THIS_POD = ("127.0.0.1", "::1")
 
 
-def calls_outside(context: Context, trial: str, calls: Sequence[str], known: Mapping[str, str]) -> list[str]:
+def calls_outside(context: Context, trial: str, calls: Sequence[str], known: Mapping[str, str], side: Side = "target") -> list[str]:
     """The name of each HOST:PORT that lies outside the namespace `trial`. `known`: the names of some of them."""
     if not calls:
         return []
-    services = context.list("target", "Service")
-    pods = {value_at(pod, "status.podIP"): pod for pod in context.list("target", "Pod") if _has_own_address(pod)}
+    services = context.list(side, "Service")
+    pods = {value_at(pod, "status.podIP"): pod for pod in context.list(side, "Pod") if _has_own_address(pod)}
     by_address = {service["spec"].get("clusterIP"): service for service in services}
     names = []
     for call in calls:

@@ -1,4 +1,4 @@
-"""Reads what the trial of an app consists of, from the objects that its preparation has brought to Talos. It changes nothing."""
+"""Reads what the trial of an app consists of, from the objects that Talos has got or will get. It changes nothing."""
 
 from __future__ import annotations
 
@@ -19,15 +19,17 @@ from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS, containers_of, is_off
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import arguments
-from portkey_migrate.core.model import Fields, Ref, Volume, value_at
+from portkey_migrate.core.model import Fields, Ref, Side, Volume, value_at
 from portkey_migrate.core.model.answers import CLOSED
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.trials import side_of_trials
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.downtime import seconds_for_pods, seconds_to_start, seconds_until_rollback
 from portkey_migrate.moves.trial.isolation import Isolation, read_isolation
+from portkey_migrate.moves.trial.on_k3s import beside_live_app, cleaned_copy, for_nodes_of_k3s
 from portkey_migrate.moves.trial.pods import AppPod, contained, pods_of
 from portkey_migrate.moves.trial.verdict import Expected
-from portkey_migrate.moves.trial.volumes import claim_of_copy, spec_of_copy, why_not_copied
+from portkey_migrate.moves.trial.volumes import claim_of_copy, spec_of_copy, why_not_copied, why_not_restored
 from portkey_migrate.traffic.answers.asking import Place
 from portkey_migrate.traffic.answers.record import read_answers
 from portkey_migrate.traffic.ip_blocks import describe, read_cuts
@@ -61,6 +63,7 @@ class Draft:
     lacks_mounts: bool  # one of its `needs` is a volume or a device
     start_on_k3s: float  # seconds; 0: unknown
     cut_off: str = ""  # what the app's own policies will refuse on Talos. A trial runs without them
+    side: Side = "target"  # where it runs
 
 
 def read_draft(context: Context, namespace: str, limit: int) -> Draft:
@@ -73,24 +76,29 @@ def read_draft(context: Context, namespace: str, limit: int) -> Draft:
 
 def read_outline(context: Context, namespace: str, limit: int) -> Draft:
     """The part of a draft that shows whether the app can be tried. It does not ask the app, and does not look for those whom it calls."""
-    inventory, originals = inventory_of(context), [*_pods(context)]
+    inventory = inventory_of(context)
+    side = side_of_trials(inventory.strategy)
+    if side == "source":
+        context = for_nodes_of_k3s(context)
+    originals = [*_pods(context, side)]
     if not originals:
         raise Blocked("it has no Deployment, StatefulSet or DaemonSet that runs, and a trial starts neither CronJobs nor operators")
     mounted = {(pod.namespace, claim) for pod in originals for claim in claims_of({"spec": pod.spec})}
-    obstacles = {volume: why_not_copied(volume, context) for volume in inventory.volumes if (volume.namespace, volume.claim) in mounted}
-    claims = {volume: "" if obstacle else claim_of_copy(volume.namespace, volume.claim, namespace) for volume, obstacle in obstacles.items()}
+    volumes = (volume for volume in inventory.volumes if (volume.namespace, volume.claim) in mounted)
+    obstacles = {volume: why_not_copied(volume, context) if side == "target" else why_not_restored(volume, limit, context) for volume in volumes}
+    claims = {volume: "" if obstacle else claim_of_copy(volume.namespace, volume.claim, namespace, side) for volume, obstacle in obstacles.items()}
     pods = [contained(pod, {volume.claim: claim for volume, claim in claims.items() if volume.namespace == pod.namespace}) for pod in originals]
     _refuse_privileges(pods)
-    settings, services = _settings(context, pods), _services(context, pods)
+    settings, services = _settings(context, side, pods), _services(context, pods)
     _refuse_equal_names([*(ObjectKey("Pod", pod.namespace, pod.name) for pod in pods), *settings, *services])
     return Draft(
         namespace,
-        read_isolation(context),
-        pods,
+        read_isolation(context, side),
+        pods if side == "target" else [*map(beside_live_app, pods)],
         [key for key, is_token in settings.items() if not is_token],
         services,
         [
-            Copy(volume, claim, spec_of_copy(volume, limit, context), _place(context, volume, claim, pods))
+            Copy(volume, claim, spec_of_copy(volume, limit, context, side), _place(context, side, volume, claim, pods))
             for volume, claim in claims.items()
             if claim
         ],
@@ -98,9 +106,10 @@ def read_outline(context: Context, namespace: str, limit: int) -> Draft:
         {},
         tuple(f"the token {key.name}" for key, is_token in settings.items() if is_token),
         tuple(f"Claim {volume.label} was empty, because {obstacle}" for volume, obstacle in obstacles.items() if obstacle),
-        _patience(context),
+        _patience(context) if side == "target" else seconds_for_pods(context),
         lacks_mounts=any(pod.lacks for pod in pods) or any(settings.values()),
         start_on_k3s=_start_on_k3s(context),
+        side=side,
     )
 
 
@@ -115,16 +124,16 @@ def _patience(context: Context) -> float:
     return seconds_until_rollback(limit, context.rollback_seconds) if limit else seconds_for_pods(context)
 
 
-def _pods(context: Context) -> Iterator[AppPod]:
+def _pods(context: Context, side: Side) -> Iterator[AppPod]:
     """They lose their ServiceAccount, so they get its logins for registries."""
     for member in inventory_of(context).members:
         if member.kind not in OWNERS or is_off(member):
             continue
-        workload = context.get(member.ref("target")).object
+        workload = context.get(member.ref(side)).object if side == "target" else cleaned_copy(context, member)
         if workload is None:
             raise Blocked(f"Talos lacks {member.kind} {member.namespace}/{member.name}", hint=f"migrate preflight {arguments(context.subject)}")
         for pod in pods_of(member, workload):
-            account = context.get(Ref("target", "ServiceAccount", pod.namespace, pod.spec.get("serviceAccountName") or "default")).object
+            account = context.get(Ref(side, "ServiceAccount", pod.namespace, pod.spec.get("serviceAccountName") or "default")).object
             yield pod._replace(spec={"imagePullSecrets": value_at(account, "imagePullSecrets") or [], **pod.spec})
 
 
@@ -147,10 +156,10 @@ def _refuse_equal_names(keys: Sequence[ObjectKey]) -> None:
             raise Blocked(f"it needs {number} objects {kind}/{name}, and a trial has only one namespace")
 
 
-def _settings(context: Context, pods: Sequence[AppPod]) -> dict[ObjectKey, bool]:
-    """Those that Talos has, and whether each is the token of an account. A Pod that lacks one fails as it would in the move."""
+def _settings(context: Context, side: Side, pods: Sequence[AppPod]) -> dict[ObjectKey, bool]:
+    """Those that the cluster has, and whether each is the token of an account. A Pod that lacks one fails as it would in the move."""
     keys = {ObjectKey(kind, pod.namespace, name) for pod in pods for kind in ("Secret", "ConfigMap") for name, _ in settings_of(pod.spec, kind)}
-    found = {key: context.get(key.ref("target")).object for key in sorted(keys)}
+    found = {key: context.get(key.ref(side)).object for key in sorted(keys)}
     return {key: setting.get("type") == ACCOUNT_TOKEN for key, setting in found.items() if setting is not None}
 
 
@@ -169,11 +178,16 @@ def _services(context: Context, pods: Sequence[AppPod]) -> dict[ObjectKey, Field
     return services
 
 
-def _place(context: Context, volume: Volume, claim: str, pods: Sequence[AppPod]) -> Fields:
+def _place(context: Context, side: Side, volume: Volume, claim: str, pods: Sequence[AppPod]) -> Fields:
     """As for the real copy, but beside the other copies of the same Pod."""
-    together = next(claims for pod in pods if claim in (claims := claims_of({"spec": pod.spec})))
+    spec = next(pod.spec for pod in pods if claim in claims_of({"spec": pod.spec}))
+    together = claims_of({"spec": spec})
     others = [{"name": other, "persistentVolumeClaim": {"claimName": other}} for other in sorted(together - {claim})]
-    return {**place_of_app(context, "target", volume.namespace, volume.claim), "volumes": others}
+    place = {**place_of_app(context, side, volume.namespace, volume.claim), "volumes": others}
+    if node := spec.get("nodeName"):  # a helper with this field would pass the scheduler, and its claim would get no volume
+        term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
+        place["affinity"] = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+    return place
 
 
 def _needs(context: Context, pods: Sequence[AppPod], services: Mapping[ObjectKey, Fields]) -> Iterator[str]:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
+from urllib.parse import urlsplit
 
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import CLUSTERS, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, Ref, Side, value_at
+from portkey_migrate.data.exports.repository import exports_of
 from portkey_migrate.traffic.answers.asking import ready_pods_behind
 
 DNS_PORT = 53
@@ -42,14 +44,19 @@ class Isolation:
         return {"podSelector": {}, "policyTypes": ["Ingress", "Egress"], "ingress": [{"from": own}], "egress": [{"to": own}, to_dns]}
 
 
-def read_isolation(context: Context) -> Isolation:
-    """Its addresses stand for the three ways out: another machine, a node of Talos, and a Pod in another namespace."""
-    _refuse_policies_of_the_cluster(context)
-    service = context.get(_DNS).object
+def read_isolation(context: Context, side: Side) -> Isolation:
+    """Its addresses stand for the three ways out: another machine, a node of the cluster, and a Pod in another namespace."""
+    _refuse_policies_of_the_cluster(context, side)
+    dns = replace(_DNS, system=side)
+    service = context.get(dns).object
     if service is None or not value_at(service, "spec.selector"):
-        raise Blocked("Talos has no Service kube-system/kube-dns with a selector, so a trial would have no DNS")
-    outside = {address: f"the API server of {CLUSTERS[side]}" for side in ("source", "target") for address in _api_servers(context, side)}
-    for pod in ready_pods_behind(context, _DNS)[:1]:
+        raise Blocked(f"{CLUSTERS[side]} has no Service kube-system/kube-dns with a selector, so a trial would have no DNS")
+    outside = dict.fromkeys(_api_servers(context, "source"), "the API server of K3s")
+    if side == "target":
+        outside |= dict.fromkeys(_api_servers(context, side), "the API server of Talos")
+    else:
+        outside |= dict.fromkeys(_export_server(context), "the server for exports")
+    for pod in ready_pods_behind(context, dns)[:1]:
         ports = (value_at(container, "readinessProbe.httpGet.port") for container in pod["spec"]["containers"])
         outside |= {f"{pod['status']['podIP']}:{port}": "a Pod in kube-system" for port in ports if isinstance(port, int)}
     return Isolation(outside, f"{service['spec']['clusterIP']}:{DNS_PORT}", service["spec"]["selector"])
@@ -61,11 +68,20 @@ def _api_servers(context: Context, side: str) -> Iterator[str]:
         yield f"{endpoint['addresses'][0]}:{found['ports'][0]['port']}"
 
 
-def _refuse_policies_of_the_cluster(context: Context) -> None:
+def _export_server(context: Context) -> Iterator[str]:
+    """There is none if the exports are in a folder."""
+    url = urlsplit(exports_of(context).repository.removeprefix("rest:"))
+    if url.hostname:
+        yield f"{url.hostname}:{url.port or (443 if url.scheme == 'https' else 80)}"
+
+
+def _refuse_policies_of_the_cluster(context: Context, side: Side) -> None:
     for kind in POLICIES_OF_A_CLUSTER:
-        policies = readable(context, "target", kind)
+        policies = readable(context, side, kind)
         if policies is None:
-            raise Blocked(f"`migrate` may not list {kind} on Talos, which could let a trial out", why="apply the roles that `migrate roles` prints")
+            raise Blocked(
+                f"`migrate` may not list {kind} on {CLUSTERS[side]}, which could let a trial out", why="apply the roles that `migrate roles` prints"
+            )
         for policy in filter(lets_out, policies):
             raise Blocked(f"{kind.partition('.')[0]} {policy['metadata']['name']} allows connections out, so a trial may not be cut off")
 

@@ -119,10 +119,17 @@ def probe_container(image: str, command: str, settings: Mapping[str, Any]) -> di
     return {"name": PROBE, "image": image, "command": _command(command, settings), "securityContext": rights}
 
 
-def behind_probe(spec: Mapping[str, Any], image: str, settings: Mapping[str, Any]) -> dict[str, Any]:
-    """A Pod whose own containers start only when it is cut off. A policy can reach a new Pod late, or one node not at all."""
+def behind_probe(spec: Mapping[str, Any], image: str, settings: Mapping[str, Any], *, shares_node: bool = False) -> dict[str, Any]:
+    """A Pod whose own containers start only when it is cut off. A policy can reach a new Pod late, or one node not at all.
+
+    `shares_node`: with the live apps, so the probe also watches the memory and the disks.
+    """
+    claims = [volume["name"] for volume in spec.get("volumes", ()) if shares_node and "persistentVolumeClaim" in volume]
+    mounts = [{"name": name, "mountPath": f"/volumes/{name}", "readOnly": True} for name in claims]
+    if shares_node:
+        settings = {**settings, "shared": ["/", *(mount["mountPath"] for mount in mounts)]}
     hold = {"exec": {"command": _command("hold", {})}, "periodSeconds": 1, "timeoutSeconds": 120}
-    sidecar = {**probe_container(image, "watch", settings), "restartPolicy": "Always", "startupProbe": hold}
+    sidecar = {**probe_container(image, "watch", settings), "restartPolicy": "Always", "startupProbe": hold, "volumeMounts": mounts}
     return {**spec, "initContainers": [sidecar, *spec.get("initContainers", ())]}
 
 

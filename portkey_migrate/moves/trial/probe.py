@@ -8,13 +8,14 @@ from __future__ import annotations
 import http.client
 import ipaddress
 import json
+import shutil
 import signal
 import socket
 import ssl
 import struct
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
@@ -25,6 +26,8 @@ _SYN_SENT = "02"  # the state of a TCP connection whose peer has not answered
 _MOST_CALLS = 200  # an app can scan a whole network
 _ATTEMPTS = ("Tcp:ActiveOpens", "Udp:OutDatagrams", "Udp6OutDatagrams", "Icmp:OutEchos")  # counters of the kernel
 _TIMEOUT = 5.0  # seconds for an answer of the app
+RESERVE = 0.1  # the part of a disk that a trial on K3s leaves free (facts/k3s#eviction)
+_MEMORY_RESERVE = 0.05
 
 
 def _say(**fields: object) -> None:
@@ -60,15 +63,37 @@ def unanswered_calls() -> Iterator[str]:
                 yield f"{getattr(address, 'ipv4_mapped', None) or address}:{int(port, 16)}"
 
 
-def attempts() -> int:
-    """How many connections this Pod has begun and how many datagrams it has sent, also to DNS. Its answers over TCP do not count."""
+def _counted(*wanted: str) -> int:
     counters: dict[str, str] = {}
     with suppress(OSError):  # a kernel without IPv6 lacks the second file
         lines = [line.split() for line in Path("/proc/net/snmp").read_text(encoding="ascii").splitlines()]
         for names, values in zip(lines[::2], lines[1::2], strict=True):
             counters |= {names[0] + name: value for name, value in zip(names, values, strict=True)}
         counters |= dict(map(str.split, Path("/proc/net/snmp6").read_text(encoding="ascii").splitlines()))
-    return sum(int(counters.get(name, 0)) for name in _ATTEMPTS)
+    return sum(int(counters.get(name, 0)) for name in wanted)
+
+
+def attempts() -> int:
+    """How many connections this Pod has begun and how many datagrams it has sent, also to DNS. Its answers over TCP do not count."""
+    return _counted(*_ATTEMPTS)
+
+
+def rejections() -> int:
+    """How many calls the network has rejected. Such a call can end too soon for `unanswered_calls` (facts/k3s#network-policies)."""
+    return _counted("Icmp:InDestUnreachs", "Icmp6InDestUnreachs")
+
+
+def spare_bytes(folder: str) -> int:
+    disk = shutil.disk_usage(folder)
+    return int(disk.free - RESERVE * disk.total)
+
+
+def shortage(folders: Sequence[str]) -> str:
+    """What the node has too little of for both a trial and its live apps; "" if nothing."""
+    if any(spare_bytes(folder) < 0 for folder in folders):
+        return f"less than {RESERVE:.0%} of a disk"
+    memory = {words[0]: int(words[1]) for words in map(str.split, Path("/proc/meminfo").read_text(encoding="ascii").splitlines())}
+    return f"less than {_MEMORY_RESERVE:.0%} of its memory" if memory["MemAvailable:"] < _MEMORY_RESERVE * memory["MemTotal:"] else ""
 
 
 def answer_at(address: str, path: str, headers: Mapping[str, str]) -> dict[str, Any]:
@@ -103,21 +128,37 @@ def reach(outside: list[str], dns: str) -> None:
         time.sleep(1)  # `migrate` reads the last line once a second
 
 
-def watch(outside: list[str], dns: str) -> None:
-    """Lets the app in this Pod start once it is cut off, and then says whom it tries to call. It is `silent` until its first attempt."""
+def measure(folder: str) -> None:
+    """Says how many bytes a copy may take."""
+    _say(spare=spare_bytes(folder))
+
+
+def watch(outside: list[str], dns: str, shared: Sequence[str] = ()) -> None:
+    """Lets the app in this Pod start once it is cut off, and then says whom it tries to call. It is `silent` until its first attempt.
+
+    `shared`: folders on the disks of the live apps, if the trial runs beside them.
+    """
     while not is_cut_off(outside, dns):
         time.sleep(1)  # nothing tells a Pod when a policy has reached it
-    of_the_proof = attempts()
-    is_silent = of_the_proof > 0  # otherwise the kernel does not count
-    _CUT_OFF.touch()
-    began, calls = time.time(), set[str]()
-    _say(began=began, calls=[], silent=is_silent)
+    attempts_of_proof = attempts()  # 0: the kernel does not count
+    rejections_of_proof = rejections()
+    began = time.time()
+    calls: set[str] = set()
+    said: dict[str, Any] = {}
     while True:
-        new = set(unanswered_calls()) - calls
-        if (new and len(calls) < _MOST_CALLS) or (is_silent and attempts() > of_the_proof):
-            calls |= new
-            is_silent = False
-            _say(began=began, calls=sorted(calls), silent=is_silent)
+        if len(calls) < _MOST_CALLS:
+            calls.update(unanswered_calls())
+        report = {
+            "calls": sorted(calls),
+            "silent": 0 < attempts_of_proof == attempts(),
+            "rejected": 0 < rejections_of_proof < rejections(),  # the proof shows whether this network rejects what a policy refuses
+            "shortage": said.get("shortage") or (shortage(shared) if shared else ""),
+        }
+        if report != said:
+            if not report["shortage"]:
+                _CUT_OFF.touch()
+            _say(began=began, **report)
+            said = report
         time.sleep(0.2)  # the table has a call only until the app gives it up
 
 
@@ -140,5 +181,5 @@ def ask(requests: Mapping[str, Mapping[str, Any]]) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # the first process of a container ignores signals that it does not handle
-    commands: dict[str, Callable[..., None]] = {"reach": reach, "watch": watch, "hold": hold, "ask": ask}
+    commands: dict[str, Callable[..., None]] = {"reach": reach, "measure": measure, "watch": watch, "hold": hold, "ask": ask}
     commands[sys.argv[1]](**json.loads(sys.argv[2]))

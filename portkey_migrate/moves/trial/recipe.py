@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.items import Item, Recipe, Undo
 from portkey_migrate.core.model import Fields, Task
@@ -10,8 +12,11 @@ from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.model.trials import TRIAL, tried_app
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.copy.copies import FIRST, TIMED
+from portkey_migrate.data.exports.repository import FOR_A_TRIAL
+from portkey_migrate.data.exports.steps import BackUpVolume, EndExport
 from portkey_migrate.moves.trial.calls import declared_ports, target_ports
-from portkey_migrate.moves.trial.draft import Draft, with_address
+from portkey_migrate.moves.trial.draft import Copy, Draft, with_address
+from portkey_migrate.moves.trial.exports import EndTrialRestore, MeasureRoom, RestoreForTrial
 from portkey_migrate.moves.trial.pods import POD_NAME, AppPod
 from portkey_migrate.moves.trial.steps import (
     ASKER,
@@ -26,7 +31,7 @@ from portkey_migrate.moves.trial.steps import (
     StartProver,
     StartTrialPod,
 )
-from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, DiscardWithClaim, EndTrialCopy, claim_of_copy
+from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, DiscardWithClaim, EndTrialCopy, claim_of_copy, restore_job
 
 
 def namespace_of(app_id: str) -> str:
@@ -36,6 +41,7 @@ def namespace_of(app_id: str) -> str:
 def forward(draft: Draft) -> list[Item]:
     """The copies come before the policy, which would keep their senders out."""
     trial, isolation = draft.namespace, draft.isolation
+    side = draft.side
     with_ports = {key: with_address(key, draft.services) for key, spec in draft.services.items() if spec["ports"]}
     services = {name: {**draft.services[key], "clusterIP": ""} for key, name in with_ports.items()}
     services |= {key.name: dict(spec) for key, spec in draft.services.items()}
@@ -46,19 +52,14 @@ def forward(draft: Draft) -> list[Item]:
             services[names[pod.full_name]] = dict(service)
     pods = tuple(pod.name for pod in draft.pods)
     return [
-        MakeTrialNamespace(trial),
-        *(CopyIntoTrial(trial, key.kind, key.name, key.namespace) for key in draft.settings),
-        *(MakeTrialObject(trial, "Service", name, spec) for name, spec in services.items()),
-        *(MakeTrialObject(trial, CLAIM, copy.claim, copy.spec) for copy in draft.copies),
-        *(
-            CopyForTrial(copy.volume.namespace, copy.volume.claim, "source", name, qualified=True, trial=trial, limit=draft.limit, place=copy.place)
-            for name in (FIRST, TIMED)
-            for copy in draft.copies
-        ),
-        *(_end_copy(copy.volume.namespace, copy.volume.claim, trial) for copy in draft.copies),
-        StartProver(trial, "Pod", PROVER, isolation),
-        CutOff(trial, "NetworkPolicy", "pm-cut-off", isolation),
-        *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names | _own_name(pod)) for pod in draft.pods),
+        MakeTrialNamespace(trial, side),
+        *(CopyIntoTrial(trial, key.kind, key.name, key.namespace, side=side) for key in draft.settings),
+        *(MakeTrialObject(trial, "Service", name, spec, side=side) for name, spec in services.items()),
+        *(MakeTrialObject(trial, CLAIM, copy.claim, copy.spec, side=side) for copy in draft.copies),
+        *(_copy_volumes(draft) if side == "target" else _restore_volumes(draft)),
+        StartProver(trial, "Pod", PROVER, isolation, side=side),
+        CutOff(trial, "NetworkPolicy", "pm-cut-off", isolation, side=side),
+        *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names | _own_name(pod), side=side) for pod in draft.pods),
         JudgeTrial(
             trial,
             "Pod",
@@ -72,9 +73,34 @@ def forward(draft: Draft) -> list[Item]:
             draft.lacks_mounts,
             draft.start_on_k3s,
             draft.cut_off,
+            side=side,
         ),
-        *(RemoveFromTrial(trial, "Pod", name) for name in (PROVER, ASKER)),
+        *(RemoveFromTrial(trial, "Pod", name, side=side) for name in (PROVER, ASKER)),
     ]
+
+
+def _copy_volumes(draft: Draft) -> Iterator[Item]:
+    for name in (FIRST, TIMED):
+        for volume, _, _, place in draft.copies:
+            yield CopyForTrial(volume.namespace, volume.claim, "source", name, qualified=True, trial=draft.namespace, limit=draft.limit, place=place)
+    yield from (_end_copy(copy.volume.namespace, copy.volume.claim, draft.namespace) for copy in draft.copies)
+
+
+def _restore_volumes(draft: Draft) -> Iterator[Item]:
+    """A new export has what the owner has repaired since the first one. Each measurement sees the room that the earlier copies have taken."""
+    trial = draft.namespace
+    for copy in draft.copies:
+        original = (copy.volume.namespace, copy.volume.claim)
+        yield BackUpVolume(*original, FOR_A_TRIAL)
+        yield EndExport(*original, FOR_A_TRIAL)
+        yield MeasureRoom(trial, "Pod", _measuring_pod(copy), *original, copy.place, side=draft.side)
+        yield RemoveFromTrial(trial, "Pod", _measuring_pod(copy), side=draft.side)
+        yield RestoreForTrial(*original, FOR_A_TRIAL, trial, copy.place)
+        yield _end_restore(*original, trial)
+
+
+def _measuring_pod(copy: Copy) -> str:
+    return f"{copy.claim}-room"
 
 
 def _service_of(pod: AppPod, draft: Draft) -> Fields:
@@ -96,21 +122,25 @@ def _own_name(pod: AppPod) -> dict[str, str]:
 
 def inventory_for_removal(draft: Draft) -> CopiedObjects:
     """The Pods of the trial, and the claims of the app that it copies."""
-    pods = (ObjectKey("Pod", draft.namespace, name) for name in (*(pod.name for pod in draft.pods), PROVER, ASKER))
+    measuring = map(_measuring_pod, draft.copies if draft.side == "source" else ())
+    pods = (ObjectKey("Pod", draft.namespace, name) for name in (*(pod.name for pod in draft.pods), PROVER, ASKER, *measuring))
     claims = (ObjectKey(CLAIM, copy.volume.namespace, copy.volume.claim) for copy in draft.copies)
-    return CopiedObjects(tuple(map(str, (*pods, *claims))))
+    return CopiedObjects(tuple(map(str, (*pods, *claims))), draft.side)
 
 
 def _back(task: Task, inventory: CopiedObjects | None) -> Recipe:
     trial, keys = namespace_of(tried_app(f"task/{task.name}")), [*map(ObjectKey.parse, inventory.objects if inventory else ())]
-    copies = {key: claim_of_copy(key.namespace, key.name, trial) for key in keys if key.kind == CLAIM}
+    side = inventory.side if inventory else "target"
+    copies = {key: claim_of_copy(key.namespace, key.name, trial, side) for key in keys if key.kind == CLAIM}
     return {
         "todo": [
-            *(RemoveFromTrial(trial, key.kind, key.name) for key in keys if key.kind == "Pod"),
-            *(_end_copy(key.namespace, key.name, trial) for key in copies),
-            *(DiscardWithClaim(trial, claim) for claim in copies.values()),
-            *(RemoveFromTrial(trial, CLAIM, claim) for claim in copies.values()),
-            Undo(MakeTrialNamespace(trial)),
+            *(RemoveFromTrial(trial, key.kind, key.name, side=side) for key in keys if key.kind == "Pod"),
+            *(_end_copy(key.namespace, key.name, trial) for key in copies if side == "target"),
+            *(EndExport(key.namespace, key.name, FOR_A_TRIAL) for key in copies if side == "source"),
+            *(DiscardWithClaim(trial, claim, side) for claim in copies.values()),
+            *(_end_restore(key.namespace, key.name, trial) for key in copies if side == "source"),  # it deletes the claim of a failed restore
+            *(RemoveFromTrial(trial, CLAIM, claim, side=side) for claim in copies.values()),
+            Undo(MakeTrialNamespace(trial, side)),
         ]
     }
 
@@ -119,5 +149,10 @@ def _end_copy(namespace: str, claim: str, trial: str) -> EndTrialCopy:
     return EndTrialCopy(namespace, claim, "source", FIRST, qualified=True, trial=trial)
 
 
+def _end_restore(namespace: str, claim: str, trial: str) -> EndTrialRestore:
+    job = restore_job(namespace, claim, trial)
+    return EndTrialRestore(job.namespace, job.claim, job.copy)
+
+
 #: Its steps forward come from a `Draft`, which `triggers/trial.py` has.
-TRIAL_TASK = Method(TRIAL, lambda *_: {"done": []}, _back, words={"moves": "tries an app on Talos", "back": "removes the trial"}, kind="task")
+TRIAL_TASK = Method(TRIAL, lambda *_: {"done": []}, _back, words={"moves": "tries an app", "back": "removes the trial"}, kind="task")

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, field
 from datetime import datetime
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.copying import copy_of
-from portkey_migrate.apps.storage.helper_pods import PATIENCE, failure_of_pod, placed
+from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, failure_of_pod, placed
 from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, hanging_containers, has_no_node, newest_warning, problems_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.conditions import condition_of
@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
@@ -48,15 +48,16 @@ class MakeTrialNamespace(Step):
     verbs = ("get", "create", "delete")
     timeout = 2 * PATIENCE
     trial: str
+    side: Side = "target"
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", "Namespace", "", self.trial)
+        return Ref(self.side, "Namespace", "", self.trial)
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is not None:
-            kubectl, name = kube_of(context, "target").kubectl(), shell_word(self.trial)
+            kubectl, name = kube_of(context, self.side).kubectl(), shell_word(self.trial)
             fix = f"If it is left from another trial: {kubectl} -n {name} delete pods --all && {kubectl} delete namespace {name}"
-            raise Blocked(f"Talos has a namespace {self.trial} already", why=fix)
+            raise Blocked(f"{CLUSTERS[self.side]} has a namespace {self.trial} already", why=fix)
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
@@ -64,7 +65,7 @@ class MakeTrialNamespace(Step):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if change.after is not None:  # no Pod is admitted before that account exists
-            return ok() if context.exists(Ref("target", "ServiceAccount", self.trial, "default")) else not_yet("it has no ServiceAccount yet")
+            return ok() if context.exists(Ref(self.side, "ServiceAccount", self.trial, "default")) else not_yet("it has no ServiceAccount yet")
         if not context.exists(change.ref):
             return ok("deleted")
         # One API service that does not answer keeps every namespace. That must not keep the app from moving.
@@ -72,23 +73,39 @@ class MakeTrialNamespace(Step):
         return warn(f"namespace {self.trial} is still being deleted") if is_late else not_yet("it is being deleted", **_EACH_SECOND)
 
 
-class _OfObject(Step):
+class TrialStep(Step):
+    """Creates or deletes one object in the namespace of a trial."""
+
     name_format = "{kind}:{object}"
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     on_rollback = OnRollback.NOTHING  # it ends with the namespace
     trial: str
     object_kind: str
     object: str
+    side: Side = field(default="target", kw_only=True)
 
     def ref(self, context: Context) -> Ref:
-        return Ref("target", self.object_kind, self.trial, self.object)
+        return Ref(self.side, self.object_kind, self.trial, self.object)
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         """A controller can have put its own Secret or ConfigMap into the new namespace."""
         return {MADE_BY_FIELD: context.key} if observed.object is None else {}
 
+    def report_of(self, context: Context, pod: str) -> Mapping[str, Any]:
+        """The last line of the probe in a Pod; {} if there is none."""
+        records = kube_of(context, self.side).log_records(namespace=self.trial, pod=pod, container=PROBE, lines=2)["records"]
+        return records[-1] if records else {}
 
-class MakeTrialObject(_OfObject):
+    def while_silent(self, context: Context, name: str) -> CheckResult:
+        """The result while the probe in a Pod has no report."""
+        ref = Ref(self.side, "Pod", self.trial, name)
+        pod = context.get(ref).object
+        if pod is None or failure_of_pod(pod).text:
+            return block(f"the Pod {name} of `migrate` {failure_of_pod(pod).text or 'was deleted'}")
+        return not_yet(explain(context, ref, [pod])[0] or f"the Pod {name} of `migrate` has not reported yet", **_EACH_SECOND)
+
+
+class MakeTrialObject(TrialStep):
     """Creates a Service or a claim."""
 
     kind = "trial-object"
@@ -98,18 +115,18 @@ class MakeTrialObject(_OfObject):
         return {"spec": self.spec}
 
 
-class CopyIntoTrial(_OfObject):
-    """Copies a Secret or a ConfigMap that the preparation has brought to Talos."""
+class CopyIntoTrial(TrialStep):
+    """Copies a Secret or a ConfigMap of the app, without the labels and annotations by which GitOps knows its objects."""
 
     kind = "trial-setting"
     name_format = "{kind}:{object_kind}/{object}"
     namespace: str
 
     def sent_only(self, context: Context) -> Fields:
-        return copy_of(Ref("target", self.object_kind, self.namespace, self.object), context)
+        return copy_of(Ref(self.side, self.object_kind, self.namespace, self.object), context)
 
 
-class RemoveFromTrial(_OfObject):
+class RemoveFromTrial(TrialStep):
     """Deletes an object, and waits until it is gone. A Pod that outlived the policy of its namespace would no longer be cut off."""
 
     kind = "trial-removal"
@@ -126,14 +143,14 @@ class RemoveFromTrial(_OfObject):
         return any((change.ref.kind, change.ref.name) == (self.object_kind, self.object) for change in recorded_changes.values())
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        watch = Ref("target", self.object_kind, self.trial, "")
+        watch = Ref(self.side, self.object_kind, self.trial, "")
         return not_yet(f"{self.object_kind} {self.object} has not ended", watch) if context.exists(change.ref) else ok("deleted")
 
 
 # ---- the proof ----
 
 
-class StartProver(_OfObject):
+class StartProver(TrialStep):
     """Starts the probe before there is a policy. An address that it never reaches would prove nothing later."""
 
     kind = "trial-prover"
@@ -144,9 +161,9 @@ class StartProver(_OfObject):
         return _probe_pod(context, "reach", self.isolation.settings)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        report = _report_of(context, self.trial, PROVER)
+        report = self.report_of(context, PROVER)
         if not report:
-            return _while_silent(context, change.ref)
+            return self.while_silent(context, PROVER)
         reached = {self.isolation.outside[address] for address in report["reached"]}
         if reached and report["dns"]:
             return ok(f"without a policy, it reaches {listed(sorted(reached))}")
@@ -154,7 +171,7 @@ class StartProver(_OfObject):
         return _for_a_while(context, f"{text}, so it cannot prove that a trial is cut off")
 
 
-class CutOff(_OfObject):
+class CutOff(TrialStep):
     """Creates the NetworkPolicy, and waits until the probe reaches only DNS."""
 
     kind = "trial-policy"
@@ -166,19 +183,19 @@ class CutOff(_OfObject):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         for kind in ("NetworkPolicy", "CiliumNetworkPolicy.cilium.io"):
-            for policy in filter(lets_out, readable(context, "target", kind) or ()):
+            for policy in filter(lets_out, readable(context, self.side, kind) or ()):
                 if policy["metadata"]["namespace"] == self.trial and not value_at(policy, MADE_BY_FIELD):
                     return block(f"the new namespace has got the policy {policy['metadata']['name']}, which allows connections out")
-        report = _report_of(context, self.trial, PROVER)
+        report = self.report_of(context, PROVER)
         if not report:
-            return _while_silent(context, Ref("target", "Pod", self.trial, PROVER))
-        return _leak(context, self.isolation, "the probe", report) or ok("it reaches only DNS")
+            return self.while_silent(context, PROVER)
+        return _leak(context, self.side, self.isolation, "the probe", report) or ok("it reaches only DNS")
 
 
-def _leak(context: Context, isolation: Isolation, who: str, report: Mapping[str, Any]) -> CheckResult | None:
+def _leak(context: Context, side: Side, isolation: Isolation, who: str, report: Mapping[str, Any]) -> CheckResult | None:
     """None: the Pod is cut off, or has not said anything yet."""
     if reached := sorted({isolation.outside[address] for address in report.get("reached", ())}):
-        return _for_a_while(context, f"{who} still reaches {listed(reached)}: Talos does not enforce the NetworkPolicy of the trial")
+        return _for_a_while(context, f"{who} still reaches {listed(reached)}: {CLUSTERS[side]} does not enforce the NetworkPolicy of the trial")
     return None if report.get("dns", True) else _for_a_while(context, f"with the NetworkPolicy of the trial, {who} does not reach DNS")
 
 
@@ -191,23 +208,10 @@ def _probe_pod(context: Context, command: str, settings: Mapping[str, Any]) -> F
     return placed({"containers": [probe_container(helper_image(context, COPY_IMAGE), command, settings)]}, {})
 
 
-def _report_of(context: Context, trial: str, pod: str) -> Mapping[str, Any]:
-    """The last line of the probe in a Pod; {} if there is none."""
-    records = kube_of(context, "target").log_records(namespace=trial, pod=pod, container=PROBE, lines=2)["records"]
-    return records[-1] if records else {}
-
-
-def _while_silent(context: Context, ref: Ref) -> CheckResult:
-    pod = context.get(ref).object
-    if pod is None or failure_of_pod(pod).text:
-        return block(f"the Pod {ref.name} of `migrate` {failure_of_pod(pod).text or 'was deleted'}")
-    return not_yet(explain(context, ref, [pod])[0] or f"the Pod {ref.name} of `migrate` has not reported yet", **_EACH_SECOND)
-
-
 # ---- the app ----
 
 
-class StartTrialPod(_OfObject):
+class StartTrialPod(TrialStep):
     """Creates a Pod of the app. In it, a name such as `db.wiki.svc` leads to the Service of the trial, and not to the real one."""
 
     kind = "trial-pod"
@@ -217,14 +221,22 @@ class StartTrialPod(_OfObject):
     names: Mapping[str, str]  # [POD.]SERVICE.NAMESPACE → the Service of the trial that stands for it
 
     def sent_only(self, context: Context) -> Fields:
-        addresses = {service["metadata"]["name"]: service["spec"]["clusterIP"] for service in context.list("target", "Service", self.trial)}
+        addresses = {service["metadata"]["name"]: service["spec"]["clusterIP"] for service in context.list(self.side, "Service", self.trial)}
         addresses[ITSELF] = "127.0.0.1"
         aliases = [{"ip": addresses[own], "hostnames": [name, f"{name}.svc", f"{name}.svc.cluster.local"]} for name, own in self.names.items()]
         spec = {**self.spec, "hostAliases": [*self.spec.get("hostAliases", ()), *aliases]}
-        return {"metadata.labels": self.labels, "spec": behind_probe(spec, helper_image(context, COPY_IMAGE), self.isolation.settings)}
+        spec = behind_probe(spec, helper_image(context, COPY_IMAGE), self.isolation.settings, shares_node=self.side == "source")
+        return {"metadata.labels": self.labels, "spec": spec, **self._owner(context)}
+
+    def _owner(self, context: Context) -> Fields:
+        """GitOps runs on K3s. Argo CD can know its objects by a label that the Pod has too, and prunes those without an owner."""
+        if self.side == "target":
+            return {}
+        namespace = context.get(Ref(self.side, "Namespace", "", self.trial))
+        return {OWNERS: [{"apiVersion": "v1", "kind": "Namespace", "name": self.trial, "uid": namespace.uid, "controller": True}]}
 
 
-class JudgeTrial(_OfObject):
+class JudgeTrial(TrialStep):
     """Starts the Pod that asks the app, and watches until there is a verdict. The step succeeds with any verdict, which its result has."""
 
     kind = "trial-verdict"
@@ -245,17 +257,17 @@ class JudgeTrial(_OfObject):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         seconds = context.seconds_since(f"began:{self.name}")
-        pods = {name: pod for pod in context.list("target", "Pod", self.trial) if (name := pod["metadata"]["name"]) in self.pods}
+        pods = {name: pod for pod in context.list(self.side, "Pod", self.trial) if (name := pod["metadata"]["name"]) in self.pods}
         if missing := [name for name in self.pods if name not in pods]:
             return block(f"Pod {missing[0]} was deleted")
-        if no_room := _lack_of_room(context, pods):
+        if no_room := _lack_of_room(context, self.side, pods):
             return no_room
-        reports = {name: _report_of(context, self.trial, name) for name in (*pods, ASKER)}
+        reports = {name: self.report_of(context, name) for name in (*pods, ASKER)}
         for name, report in reports.items():
-            if leak := _leak(context, self.isolation, f"Pod {name}", report):
-                return leak
+            if danger := _leak(context, self.side, self.isolation, f"Pod {name}", report) or _shortage(name, report):
+                return danger
             if not report and (name == ASKER or is_ready(pods[name])):  # its calls or the answers are unknown
-                silence = _while_silent(context, Ref("target", "Pod", self.trial, name))
+                silence = self.while_silent(context, name)
                 return silence.changed(verdict="block") if seconds > self.patience else silence
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
@@ -275,11 +287,11 @@ class JudgeTrial(_OfObject):
         return Sighting(
             seconds,
             context.seconds_since(f"unchanged:{changes}"),
-            unready=[_why_unready(context, Ref("target", "Pod", self.trial, name), pods[name]) for name in unready],
+            unready=[_why_unready(context, Ref(self.side, "Pod", self.trial, name), pods[name]) for name in unready],
             is_hopeless=cannot_start([*pods.values()]),
             answers=[(place, self.places[place], Answer(answer["status"], error=answer.get("error", ""))) for place, answer in answers.items()],
             causes=self._causes(context, answers),
-            calls=calls_outside(context, self.trial, calls, self.isolation.outside),
+            calls=calls_outside(context, self.trial, calls, self.isolation.outside, self.side),
             needs=self.needs,
             empty=[*self.empty, *too_large],
             start_seconds=None if unready else _start_seconds([*pods.values()], [*reports.values()]),
@@ -287,10 +299,12 @@ class JudgeTrial(_OfObject):
             fails_alone=silent == {*pods} or any(_fails_alone(pods[name], is_silent=name in silent) for name in unready),
             start_on_k3s=self.start_on_k3s,
             cut_off=self.cut_off,
+            was_rejected=any(report.get("rejected") for report in reports.values()),
+            is_on_k3s=self.side == "source",
         )
 
     def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:
-        networks = [networks_of_nodes(context, side) for side in ("source", "target")]
+        networks = [networks_of_nodes(context, side) for side in ("source", self.side)]
         causes = [explain_refusal(self.places[place].of_route, answer["status"], *networks) for place, answer in answers.items()]
         inventory = context.migration.recorded(tried_app(context.subject))
         named = inventory.network_needs.cluster_ips if isinstance(inventory, AppInventory) else {}
@@ -300,11 +314,15 @@ class JudgeTrial(_OfObject):
         return [*dict.fromkeys(filter(None, causes))]
 
 
-def _lack_of_room(context: Context, pods: Mapping[str, Pod]) -> CheckResult | None:
+def _shortage(pod: str, report: Mapping[str, Any]) -> CheckResult | None:
+    return block(f"the node of Pod {pod} has {report['shortage']} free, which the live apps need") if report.get("shortage") else None
+
+
+def _lack_of_room(context: Context, side: Side, pods: Mapping[str, Pod]) -> CheckResult | None:
     """A Pod without a node says nothing about the app. In the move it has its priority and its real volumes, and a check of its own."""
     for name, pod in pods.items():
         if has_no_node(pod) or value_at(pod, "status.phase") == "Failed":
-            text = f"Talos has no place for Pod {name}: {'; '.join(problems_of(pod))}"
+            text = f"{CLUSTERS[side]} has no place for Pod {name}: {'; '.join(problems_of(pod))}"
             return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, **_EACH_SECOND)
     return None
 
@@ -316,13 +334,13 @@ def _fails_alone(pod: Pod, *, is_silent: bool) -> bool:
 
 
 def _why_unready(context: Context, ref: Ref, pod: Pod) -> str:
-    event = newest_warning(context.systems["target"], ref, pod)
+    event = newest_warning(context.systems[ref.system], ref, pod)
     reasons = [*problems_of(pod), *hanging_containers(pod), *([f"its last warning is {event}"] if event else [])]
     return f"Pod {ref.name} is not ready: {'; '.join(reasons) or 'its containers have not started'}"
 
 
 def _start_seconds(pods: Sequence[Pod], reports: Sequence[Mapping[str, Any]]) -> float | None:
-    """From the moment at which the app could start until it was ready and answered, by the clocks of Talos. Conditions have whole seconds."""
+    """From the moment at which the app could start until it was ready and answered, by the clocks of its nodes. Conditions have whole seconds."""
     beginnings = [float(report["began"]) for report in reports if "began" in report]
     ready = [datetime.fromisoformat(condition_of(pod, "Ready")["lastTransitionTime"]).timestamp() for pod in pods]
     answered = [float(answer["since"]) for report in reports for answer in report.get("answers", {}).values()]

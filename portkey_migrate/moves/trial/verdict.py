@@ -13,7 +13,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any, Literal
 
@@ -29,6 +29,7 @@ _SLOWER_THAN_ON_K3S = 3
 #: With these, an app rejects the request itself. One that misses another server answers otherwise.
 _REJECTIONS = (HTTPStatus.BAD_REQUEST, HTTPStatus.MISDIRECTED_REQUEST)
 _NAMED = 8  # items of a list in a finding
+_WITHOUT_TALOS = "It ran on K3s, so Talos itself was not tried: not its kernel, its network or its storage"
 
 
 @dataclass(frozen=True)
@@ -67,6 +68,8 @@ class Sighting:
     fails_alone: bool = False  # its Pods show that being cut off is not the reason for a failure
     start_on_k3s: float = 0.0  # seconds; 0: unknown
     cut_off: str = ""  # what the app's own policies will refuse on Talos
+    was_rejected: bool = False  # the network has rejected a call, whose address can be unknown
+    is_on_k3s: bool = False
 
     @property
     def may_lack_something(self) -> bool:
@@ -74,7 +77,7 @@ class Sighting:
         if self.empty or self.lacks_mounts:
             return True
         rejects = any(answer.status in _REJECTIONS and expected.compare(answer.status) == "different" for _, expected, answer in self.answers)
-        return bool(self.calls or self.needs) and not (self.fails_alone or rejects)
+        return bool(self.calls or self.was_rejected or self.needs) and not (self.fails_alone or rejects)
 
     @property
     def not_reached(self) -> list[str]:
@@ -82,6 +85,11 @@ class Sighting:
         unused = [need for need in self.needs if need not in self.calls]
         return [
             *([f"It has tried to reach {listed(self.calls, _NAMED)}, from which a trial is cut off"] if self.calls else []),
+            *(
+                ["The network has rejected one of its calls, as it does with each that leaves a trial"]
+                if self.was_rejected and not self.calls
+                else []
+            ),
             *([f"A trial lacks {listed(unused, _NAMED)}"] if unused else []),
             *self.empty,
         ]
@@ -101,6 +109,11 @@ class Sighting:
 
 def verdict(seen: Sighting, patience: float) -> TrialResult | None:
     """None: the app may still be starting. `patience`: the seconds that a move gives it."""
+    result = _result(seen, patience)
+    return replace(result, findings=(*result.findings, _WITHOUT_TALOS)) if result is not None and seen.is_on_k3s else result
+
+
+def _result(seen: Sighting, patience: float) -> TrialResult | None:
     is_starting = seen.unready or any(answer.is_failure and expected.compare(answer.status) == "different" for _, expected, answer in seen.answers)
     has_settled = not is_starting and seen.unchanged_for >= SETTLING
     limit = patience if is_starting else patience + SETTLING
@@ -108,7 +121,8 @@ def verdict(seen: Sighting, patience: float) -> TrialResult | None:
     if not (has_settled or seen.is_hopeless or seen.seconds >= limit or waits_in_vain):
         return None
     if problems := seen.problems or ([] if has_settled else ["Its containers keep restarting, or its answers keep changing"]):
-        problems = [*problems, *([f"With its `outage`, a move would begin to roll back after {duration(patience)}"] if seen.seconds >= limit else [])]
+        gives_up = "A move would stop waiting for it" if seen.is_on_k3s else "With its `outage`, a move would begin to roll back"
+        problems = [*problems, *([f"{gives_up} after {duration(patience)}"] if seen.seconds >= limit else [])]
         if seen.may_lack_something:
             return TrialResult(INCONCLUSIVE, None, (*problems, *seen.causes, *seen.not_reached))
         no_excuse = ["A trial is cut off from others, but that does not explain this"] if seen.not_reached else []

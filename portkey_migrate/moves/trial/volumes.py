@@ -11,12 +11,13 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Volume, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, Volume, value_at
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.sizes import GIB, mebibytes
-from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
+from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, TRIAL, Job, exports_of
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.systems.kube.quantities import value_of
 from portkey_migrate.traffic.relays.policies import COPY_POLICY
@@ -26,7 +27,14 @@ CLAIM = "PersistentVolumeClaim"
 STARTS_EMPTY = "starts_empty"
 
 
-def claim_of_copy(namespace: str, claim: str, trial: str) -> str:
+def restore_job(namespace: str, claim: str, trial: str) -> Job:
+    """The run of restic that fills the throwaway copy of a claim on K3s."""
+    return Job(trial, f"{namespace}.{claim}", TRIAL, FOR_A_TRIAL)
+
+
+def claim_of_copy(namespace: str, claim: str, trial: str, side: Side) -> str:
+    if side == "source":
+        return restore_job(namespace, claim, trial).trial_claim.name
     return Pass(namespace, claim, "source", FIRST, trial).claim_on("target")
 
 
@@ -42,20 +50,39 @@ def why_not_copied(volume: Volume, context: Context) -> str:
     return "a NetworkPolicy on K3s lets no copy out" if is_shut_in and COPY_POLICY not in policies else ""
 
 
-def spec_of_copy(volume: Volume, limit: int, context: Context) -> dict[str, Any]:
+def why_not_restored(volume: Volume, limit: int, context: Context) -> str:
+    """Why a trial on K3s does not get the volume from an export; "" if it does."""
+    if volume not in inventory_of(context).copied:
+        return "it has no export: Talos will use the same data"
+    size = _exported_bytes(volume, context)
+    return _too_large(size) if size > limit else ""
+
+
+def _exported_bytes(volume: Volume, context: Context) -> int:
+    host = Job(volume.namespace, volume.claim, BACKUP, FOR_A_TRIAL).host
+    return sum(size["bytes"] for size in context.remembered("sizes of exports", exports_of(context).sizes) if size["of"] == host)
+
+
+def _too_large(size: int) -> str:
+    return f"it holds {mebibytes(size)}, which is more than `--copy-up-to` of `migrate try`"
+
+
+def spec_of_copy(volume: Volume, limit: int, context: Context, side: Side) -> dict[str, Any]:
     """A claim like that of the real move, if its class creates volumes. Else, and for a share, one of the default class."""
-    real = value_at(context.get(Ref("target", CLAIM, volume.namespace, volume.claim)).object, "spec") or {}
-    volumes = context.list("target", "PersistentVolume")
+    real = value_at(context.get(Ref(side, CLAIM, volume.namespace, volume.claim)).object, "spec") or {}
+    volumes = context.list(side, "PersistentVolume")
     waiting = {found["spec"].get("storageClassName") for found in volumes if not found["spec"].get("claimRef")}  # a claim would get one of these
-    classes = {found["metadata"]["name"]: found for found in context.list("target", "StorageClass")}
+    classes = {found["metadata"]["name"]: found for found in context.list(side, "StorageClass")}
     wanted = [*([] if volume.share else [real.get("storageClassName")]), *(name for name, found in classes.items() if is_default_class(found))]
     name = next((name for name in wanted if name in classes and name not in waiting and creates_new_volumes(classes[name])), None)
     if name is None:
         raise Blocked(
-            f"no StorageClass of Talos is certain to give the copy of claim {volume.namespace}/{volume.claim} a new volume",
+            f"no StorageClass of {CLUSTERS[side]} is certain to give the copy of claim {volume.namespace}/{volume.claim} a new volume",
             why="its own class or the default one has to create a folder or a disk for each claim, and must have no unbound PersistentVolume",
         )
     size = min(value_of(value_at(real, "resources.requests.storage") or "1Gi"), max(2 * limit, GIB))
+    if side == "source":  # a volume with a file system of its own also needs the reserve that the probe demands
+        size = max(size, 2 * _exported_bytes(volume, context))
     is_shared = name == real.get("storageClassName") and "ReadWriteMany" in real["accessModes"]
     return {
         "storageClassName": name,
@@ -93,7 +120,7 @@ class CopyForTrial(CopyVolume):
         size = status["line"]["bytes"]
         if size <= self.limit:
             return ok(mebibytes(size))
-        text = f"Claim {self.label} was empty, because it holds {mebibytes(size)}, which is more than `--copy-up-to` of `migrate try`"
+        text = f"Claim {self.label} was empty, because {_too_large(size)}"
         return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
@@ -120,10 +147,11 @@ class DiscardWithClaim(Step):
     on_rollback = OnRollback.NOTHING
     trial: str
     claim: str
+    side: Side = "target"
 
     def ref(self, context: Context) -> Ref:
         """A provisioner names a new volume after the uid of its claim. So no other volume is changed, even if the claim was bound to one."""
-        return Ref("target", "PersistentVolume", "", f"pvc-{context.get(Ref('target', CLAIM, self.trial, self.claim)).uid or self.claim}")
+        return Ref(self.side, "PersistentVolume", "", f"pvc-{context.get(Ref(self.side, CLAIM, self.trial, self.claim)).uid or self.claim}")
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {"spec.persistentVolumeReclaimPolicy": "Delete"}

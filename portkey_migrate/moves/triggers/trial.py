@@ -32,8 +32,9 @@ class StartTrial(_OfTrial):
         if not self.asks:
             return
         app = tried_app(self.subject.id)
+        where = "on Talos" if self.draft.side == "target" else "a second time on K3s,"
         question = (
-            f"{app} starts on Talos in the namespace {self.draft.namespace}, with copies of its Secrets and its data. "
+            f"{app} starts {where} in the namespace {self.draft.namespace}, with copies of its Secrets and its data. "
             "It reaches nothing but DNS, and K3s goes on serving its users. Continue?"
         )
         ask(self.subjects, question, f"migrate try {arguments(app)}")

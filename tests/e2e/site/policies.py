@@ -11,6 +11,7 @@ from tests.e2e.site.network import run
 from tests.e2e.site.waiting import Repeated
 
 ANYWHERE = "0.0.0.0/0"
+REFUSED = "0x10000/0x10000"  # a mark of packets
 OPERATORS = {
     "In": lambda value, values: value in values,
     "NotIn": lambda value, values: value not in values,
@@ -90,16 +91,34 @@ class Rules:
         return "\n".join([*lines, f"-A Ingress -d {pod_network} -j DROP", "COMMIT", ""])
 
 
+class RulesOfK3s(Rules):
+    """As the controller of K3s, they also keep a Pod from its own node, and reject what it may not send. They stay until the machine is removed."""
+
+    def text(self, pod_network):
+        lines = super().text(pod_network).splitlines()[:-1]
+        lines = [line.replace("-j DROP", "-j Refused") if line.startswith("-A Egress") else line for line in lines]
+        lines.insert(1, ":Refused -")
+        lines += [f"-A Refused -j MARK --set-mark {REFUSED}", "-A Refused -j ACCEPT", "-F INPUT", "-A INPUT -m conntrack --ctstate NEW -j Egress"]
+        return "\n".join([*lines, "COMMIT", ""])
+
+    @classmethod
+    def enforce(cls, cluster):
+        for chain in ("INPUT", "FORWARD"):  # only the table `filter` can reject
+            run(*cluster.machine.enter, "iptables", "-I", chain, "-m", "mark", "--mark", REFUSED, "-j", "REJECT")
+        return Enforcer(cluster, cls)
+
+
 class Enforcer:
     """Keeps the rules of a cluster's node current, until `stop`."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, rules=Rules):
         self._cluster, self._text = cluster, None
+        self._rules = rules
         self._watcher = Repeated(self._update, 0.4)
 
     def _update(self):
         paths = ("/apis/networking.k8s.io/v1/networkpolicies", "/api/v1/pods", "/api/v1/namespaces")
-        rules = Rules(*(self._cluster.get(f"{path}?resourceVersion=0")["items"] for path in paths))
+        rules = self._rules(*(self._cluster.get(f"{path}?resourceVersion=0")["items"] for path in paths))
         if (text := rules.text(f"{self._cluster.distribution.pod_network}/16")) != self._text:
             self._replace_chains(text)
             self._text = text

@@ -29,6 +29,8 @@ def command(subject: tuple[str, ...], keep: bool, limit: int, shared: run_comman
 
     It runs on a throwaway copy of its data, and reaches only its own Pods and DNS. K3s goes on serving its users. The trial passes (exit
     status 0), fails or is inconclusive (both 3). `migrate rollback app NAME` removes one that was kept or interrupted.
+
+    If everything moves at once, it runs on K3s from a restored export, and does not try Talos itself.
     """
     wanted = run_command.known_app(shared, subjects.parse(subject))
     return run_command.run("try", shared, wanted, lambda session: session.try_app(wanted, keep=keep, limit=limit))

@@ -54,9 +54,10 @@ _STEPS = (
     # ---- trials ----
     ("Create the trial", "Remove the trial", "trial-namespace trial-setting trial-object"),
     ("Copy the volumes", "", "trial-copy"),
+    ("Restore the volumes", "", "trial-room trial-restore"),
     ("Cut it off, and prove that", "", "trial-prover trial-policy"),
     ("Start and watch the app", "", "trial-pod trial-verdict"),
-    ("", "", "end-trial-copy discard-trial-volume trial-removal"),
+    ("", "", "end-trial-copy end-trial-restore discard-trial-volume trial-removal"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),
     ("Remove it from K3s' etcd", "", "remove-etcd-member"),

@@ -97,7 +97,7 @@ def _with_trial(status: SubjectStatus, trial: RecordedTrial | None, now: datetim
     if trial is None or not status.prepared:
         return status
     summary = f"its trial of {words.clock(trial.at, now, tz)} {trial.summary}"
-    left = f"`migrate rollback {arguments(status.subject)}` removes it from Talos" if trial.is_left else ""
+    left = f"`migrate rollback {arguments(status.subject)}` removes it" if trial.is_left else ""
     findings = ". ".join(trial.result.findings) if trial.result is not None else trial.obstacle
     facts = [("trial", findings)] if findings else []
     return status._replace(note="; ".join(filter(None, (status.note, summary, left))), facts=(*status.facts, *facts), trial=trial.result)

@@ -1,0 +1,78 @@
+"""The volumes of a trial on K3s. Each is exported and restored with restic, as in the downtime, but into a throwaway claim."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+
+from portkey_migrate.apps.storage.helper_pods import PATIENCE, placed
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, EXPORT_IMAGE, helper_image
+from portkey_migrate.core.model import Change, Fields
+from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.sizes import mebibytes
+from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
+from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, TryRestore, snapshot_of
+from portkey_migrate.moves.trial.pods import probe_container
+from portkey_migrate.moves.trial.probe import RESERVE
+from portkey_migrate.moves.trial.steps import TrialStep
+from portkey_migrate.moves.trial.volumes import restore_job
+
+_BLOCK = 4096  # bytes that a file can take beyond its size
+_FOLDER = "/volume"
+
+
+class MeasureRoom(TrialStep):
+    """Measures the disk of a new claim before it is filled. local-path does not limit a volume, and the live apps have the same disk."""
+
+    kind = "trial-room"
+    timeout = 5 * PATIENCE  # its node may have to pull the image
+    namespace: str  # of the app's claim
+    claim: str
+    place: Fields
+
+    def sent_only(self, context: Context) -> Fields:
+        container = probe_container(helper_image(context, COPY_IMAGE), "measure", {"folder": _FOLDER})
+        container["volumeMounts"] = [{"name": "volume", "mountPath": _FOLDER}]
+        volume = {"name": "volume", "persistentVolumeClaim": {"claimName": restore_job(self.namespace, self.claim, self.trial).helper}}
+        return placed({"containers": [container], "volumes": [volume]}, self.place)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        report = self.report_of(context, self.object)
+        if not report:
+            return self.while_silent(context, self.object)
+        exported = context.results[BackUpVolume(self.namespace, self.claim, FOR_A_TRIAL).name].values
+        needed = exported["bytes"] + _BLOCK * exported["files"]
+        if needed <= report["spare"]:
+            return ok(f"{mebibytes(needed)} of {mebibytes(report['spare'])}")
+        return block(
+            f"a copy of claim {self.claim} needs {mebibytes(needed)}, and K3s can spare {mebibytes(max(report['spare'], 0))}, "
+            f"because {RESERVE:.0%} of its disk stay free for the live apps. With a smaller `--copy-up-to`, the volume starts empty"
+        )
+
+
+class RestoreForTrial(TryRestore):
+    """Restores the export of a volume into its throwaway claim."""
+
+    kind = "trial-restore"
+    name_format = "{kind}:{namespace}/{claim}"
+    trial: str = ""  # its namespace
+    place: Fields = field(default_factory=dict)
+
+    @property
+    def _job(self) -> Job:
+        return restore_job(self.namespace, self.claim, self.trial)
+
+    def sent_only(self, context: Context) -> Fields:
+        snapshot = snapshot_of(context, Job(self.namespace, self.claim, BACKUP, self.copy))
+        return {"snapshot": snapshot, "image": helper_image(context, EXPORT_IMAGE), "place": self.place}
+
+
+class EndTrialRestore(EndExport):
+    """Deletes the Pod of restic and the password of the exports from the namespace of a trial."""
+
+    kind = "end-trial-restore"
+    name_format = "{kind}:{claim}"
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        return any(name.startswith(f"{RestoreForTrial.kind}:") for name in recorded_changes)

@@ -98,6 +98,7 @@ def test_apps_are_tried_beside_their_live_originals(home, machine, small_disk):
         apps = RealApps(home, ["ntfy"], stack)
         home.write_plan("--strategy all-at-once")
         home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{REST_SERVER}/home"}})
+        home.edit("apps.yaml", {"defaults": {"trial": "run"}})
         home.do("advance")
         day_before = decline_the_evening(home)
         assert "No app was tried." in day_before

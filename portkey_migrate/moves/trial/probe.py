@@ -26,7 +26,7 @@ _SYN_SENT = "02"  # the state of a TCP connection whose peer has not answered
 _MOST_CALLS = 200  # an app can scan a whole network
 _ATTEMPTS = ("Tcp:ActiveOpens", "Udp:OutDatagrams", "Udp6OutDatagrams", "Icmp:OutEchos")  # counters of the kernel
 _TIMEOUT = 5.0  # seconds for an answer of the app
-RESERVE = 0.1  # the part of a disk that a trial on K3s leaves free (facts/k3s#eviction)
+RESERVE = 0.1  # the part of a disk that a trial on K3s leaves free. At half of it, K3s evicts Pods
 _MEMORY_RESERVE = 0.05
 
 

@@ -8,7 +8,7 @@ echo "$name" >/proc/sys/kernel/hostname
 mount --make-rshared /
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir /run/lock /run/netns /run/proc
-mount --bind "$var" /var
+mount --rbind "$var" /var
 mount --bind "$configuration/os-release" /etc/os-release
 [ ! -e /etc/localtime ] || mount --bind "$configuration/localtime" /etc/localtime
 

@@ -203,6 +203,16 @@ def _for_originals(inventory: AppInventory) -> Iterator[Permission]:
         yield from (Permission("get", "source", key.kind, key.namespace) for key in map(ObjectKey.parse, inventory.objects))
 
 
+def _for_dry_runs(inventory: AppInventory) -> Iterator[Permission]:
+    """If everything moves at once, K3s answers in the place of Talos. The role of an earlier release lacks them."""
+    lack = "the copies and images of the app are not tried before the downtime"
+    yield from (Permission(verb, "source", "Namespace", without_it=lack) for verb in ("create", "delete"))
+    yield from (Permission(verb, "source", "Pod", without_it=lack) for verb in ("get", "create", "delete"))
+    for key in map(ObjectKey.parse, inventory.objects):
+        if key.kind != "Secret":
+            yield from (Permission(verb, "source", key.kind, key.namespace, without_it=lack) for verb in ("get", "create"))
+
+
 def _read_for_app(context: Context) -> Iterator[Permission]:
     inventory = inventory_of(context)
     is_counted = bool(inventory.databases or (context.app is not None and context.app.count))
@@ -220,6 +230,7 @@ def _read_for_app(context: Context) -> Iterator[Permission]:
             yield from (Permission("list", side, kind) for kind in writers.READ)
     yield from _for_local_images(inventory)
     yield from _for_originals(inventory)
+    yield from _for_dry_runs(inventory) if inventory.strategy != ROLLING else ()
     for namespace in inventory.namespaces:
         yield from (Permission("list", "source", kind, namespace) for kind in _OF_THE_SOURCE)
         yield Permission("get", "source", "Pod", namespace, "proxy")  # a rollback sends a request to the app before it routes users to it

@@ -119,6 +119,10 @@ class HomeNetwork(Protocol):
         """The addresses of the servers that this computer asks."""
         ...
 
+    def is_in_hosts_file(self, name: str) -> bool:
+        """Whether this computer has an address for a name without any server."""
+        ...
+
     def tunnel_to(self, address: str) -> str:
         """The name of the VPN device through which this computer reaches an address, or ""."""
         ...

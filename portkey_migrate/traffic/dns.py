@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from portkey_migrate.apps.network.route_addresses import current_address, published_addresses
+from portkey_migrate.apps.network.route_addresses import controller_service, current_address, published_addresses
 from portkey_migrate.apps.network.routes import ANY_HOST
+from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -27,6 +28,8 @@ from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS, ROLLING
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.traffic.addresses.kept import ending_addresses
+from portkey_migrate.traffic.addresses.pools import external_ips
 from portkey_migrate.traffic.name_servers import NO_ADDRESS, ending_name_servers, resolved_before
 from portkey_migrate.traffic.relays.entrance import SIDES
 
@@ -83,6 +86,9 @@ def look_up(context: Context, inventories: Iterable[AppInventory], *, as_recorde
     holders |= _holders_of_nodes(context, sides, talos_has_an_address=any(addresses["target"] for addresses in served.values()))
     holders |= {address: side for side in reversed(sides) for service in context.list(side, "Service") for address in published_addresses(service)}
     holders |= {addresses["target"]: "target" for addresses in served.values() if "target" in sides}
+    if sides == ("target",):
+        controller = controller_service(context, "target", chosen_name(context.plan.platforms, "target", "ingress"))
+        holders |= dict.fromkeys(external_ips(controller or {}), "target")
     resolved = context.in_parallel([partial(context.resolve, host.asked_name) for _, host in hosts.values()])
     found = {name: {address: holders.get(address, "") for address in addresses} for name, addresses in zip(hosts, resolved, strict=True)}
     return [Name(name, found[name], served[name], task if of_ingress & found[name].keys() else "") for name in hosts]
@@ -210,6 +216,12 @@ def names_lead_to_talos(context: Context) -> CheckResult:
     names = look_up(context, inventories)
     wrong = [name for name in names if name.leads_to("source") and not name.moved_by]
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
+    if wrong and not context.has_target and context.plan.all_at_once is not None:
+        lost = ending_addresses(context)
+        wrong = [name for name in wrong if lost.intersection(name.sides)]
+        values["value"] = len(wrong)
+        if not wrong:
+            return ok("no DNS record has to change", **values, **{FOR_THE_QUESTION: "No DNS record of a route has to change."})
     if wrong and not context.has_target:
         ending = f"These names lead to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
         return warn(f"{count(len(wrong), 'name leads', 'names lead')} to an address of K3s", **values, **{FOR_THE_QUESTION: ending})

@@ -17,6 +17,7 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import AppInventory, OpenPort
 from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, warn
+from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count, listed
@@ -64,7 +65,7 @@ def _query(context: Context, address: str, names: Sequence[str], timeout: float 
 
 
 def _address(context: Context, port: OpenPort, side: str) -> str:
-    return next(iter(published_addresses(context.get(port.service_ref(side)).object)), "")
+    return next(iter(published_addresses(context.get(port.service_ref(side)).object) or port.external_ips), "")
 
 
 # ---- before the move ----
@@ -145,9 +146,15 @@ def _places(context: Context) -> dict[str, list[str]]:
         addresses = [server.on_talos if context.rolling_back else _address(context, port, "target") or server.on_talos]
         if context.rolling_back or _is_forwarded_by_k3s(context, port):
             addresses.append(_address(context, port, "source") or port.addresses[0])  # ServiceLB lists none while its Pods restart
-        names = [name for name, app in server.names.items() if not app or app in context.plan.apps]
+        names = [name for name, app in server.names.items() if not app or _has_its_routes(context, app)]
         places |= dict.fromkeys(filter(None, addresses), names)
     return places
+
+
+def _has_its_routes(context: Context, app: str) -> bool:
+    """A server can take its records from the routes. If everything moves at once, it starts before Talos has those of the other apps."""
+    is_early = inventory_of(context).strategy != ROLLING and not context.rolling_back
+    return app in context.plan.apps and (not is_early or context.migration.reached(f"app/{app}", "started"))
 
 
 def _is_forwarded_by_k3s(context: Context, port: OpenPort) -> bool:

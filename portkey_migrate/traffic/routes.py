@@ -31,13 +31,13 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
 from portkey_migrate.core.losses import known_loss
-from portkey_migrate.core.model import App, Host, value_at
+from portkey_migrate.core.model import App, Host, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP
 from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.systems import helm
+from portkey_migrate.systems import cilium, helm
 
 # ---- hosts ----
 
@@ -125,6 +125,7 @@ def _path_to_ask(app: App, host: Host, rule: RouteRule, hosts: Sequence[tuple[Ho
 
 # ---- checks ----
 
+_CLASS_OF_CILIUM = ObjectKey("IngressClass", "", "cilium")
 _LEAVE = "or add the route to the app's `leave-behind` in phases/apps.yaml"
 
 
@@ -162,6 +163,8 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
         what = f"the routes of the app need {listed([*map(_named, lost)])}, which the plan does not give to Talos"
         tasks = listed([f"install-{ObjectKey.parse(server).name}" for server in lost])
         fix = f"install that with a task of the plan, named {tasks}, before the apps start on Talos"
+        if str(_CLASS_OF_CILIUM) in lost:
+            fix = "add the values of `ingressController` that Cilium has on K3s to talos/cilium.yaml"
         return known_loss(context, "routes", what, fix, value=len(lost), threshold=0, cluster="target")
     if others := [*map(_named, needed)]:
         fix = "install them on Talos before the app moves, for example with a task of the plan"
@@ -181,8 +184,16 @@ def _cannot_arrive(context: Context, served_by: str) -> bool:
     if server not in assignment.objects or assignment.places[server].apps:
         return False
     origins = (server, assignment.index.top(server), assignment.deployers.release_of(server), assignment.deployers.source_of(server))
-    mentioned = " ".join(f"{task.name} {task.commands.run}" for task in context.plan.tasks.values())
+    if server == _CLASS_OF_CILIUM:
+        return not value_at(cilium.planned_values(context.plan), "ingressController.enabled")
+    mentioned = " ".join(map(_mentioned_by, context.plan.tasks.values()))
     return not any(re.search(rf"\b{re.escape(origin.name)}\b", mentioned) for origin in origins if origin is not None)
+
+
+def _mentioned_by(task: Task) -> str:
+    """A task with `copies` brings only those, and the charts of Cilium and Flux have no Gateway."""
+    charts = {installation.repository_and_chart[1] for installation in helm.installations(task.commands.run)}
+    return "" if task.copies or charts & {cilium.RELEASE, "flux2"} else f"{task.name} {task.commands.run}"
 
 
 def _brought_by_tasks(context: Context) -> Iterator[str]:

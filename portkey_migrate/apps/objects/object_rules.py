@@ -59,6 +59,8 @@ def _clean_service(content: dict[str, Any]) -> None:
     headless = {"clusterIP": "None"} if spec.get("clusterIP") == "None" else {}
     ports = [{key: value for key, value in port.items() if key != "nodePort"} for port in spec.get("ports") or []]
     kept = {key: value for key, value in spec.items() if key not in (*_ADDRESSES, "ports")}
+    if spec.get("type") not in ("NodePort", "LoadBalancer"):
+        kept.pop("externalTrafficPolicy", None)  # the API server refuses it without `externalIPs`
     content["spec"] = {**kept, **headless, **({"ports": ports} if ports else {})}
 
 

@@ -16,7 +16,7 @@ from portkey_migrate.core.model import Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.data.discovery import Mount, pod_specs, volume_of
-from portkey_migrate.traffic.addresses.pools import can_move
+from portkey_migrate.traffic.addresses.pools import Manifest, can_move, external_ips
 
 #: Ports of services that do not speak HTTP.
 _NOT_HTTP = frozenset({25, 53, 389, 636, 1883, 3306, 5432, 6379, 8883, 27017})
@@ -49,7 +49,7 @@ class FoundApp:
     hosts: Mapping[str, str | None]  # each with the path that answers while the app works, by its readiness probe. None: it does not speak HTTP
     calls: tuple[str, ...]  # other apps
     nodes: tuple[str, ...]  # a node selector: the only nodes that can run it; (): any
-    addresses: tuple[str, ...]  # of its Services of type LoadBalancer
+    addresses: tuple[str, ...]  # of its Services of type LoadBalancer, and their `externalIPs`
     moving_addresses: tuple[str, ...] = ()  # those of them that move with it, if Talos has a pool
     carries_device: bool = False  # a Pod has a device that a person can plug into another machine
 
@@ -72,7 +72,7 @@ def describe_apps(assignment: Assignment, mounts: Sequence[Mount], gitops: str) 
 
 def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting) -> FoundApp:
     called = (assignment.places[service].apps for workload in app.workloads for service in assignment.calls_of(workload))
-    addresses = (address for key in app.of_kind("Service") for address in published_addresses(assignment.objects[key]))
+    addresses = (address for key in app.of_kind("Service") for address in _addresses(assignment.objects[key]))
     own_services = [key for key in app.owned if key.kind == "Service"]
     return FoundApp(
         name=app.name,
@@ -87,6 +87,10 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         moving_addresses=tuple(published_addresses(assignment.objects[key])[0] for key in own_services if can_move(key, own_services, assignment)),
         carries_device=any(has_portable_device(program.pods, program.entries) for program in assignment.programs_of(*app.workloads)),
     )
+
+
+def _addresses(service: Manifest) -> list[str]:
+    return [*published_addresses(service), *external_ips(service)]
 
 
 def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount]) -> Iterator[Claim]:

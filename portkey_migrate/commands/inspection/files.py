@@ -13,6 +13,7 @@ from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.objects.choice import proposed_kinds
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import gitops, installs, schematics
+from portkey_migrate.commands.inspection.addresses import AT_NODES, pools_for_cilium, serves_at_nodes
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.connection_wait import connection_wait_lines
 from portkey_migrate.commands.inspection.example import example_folder
@@ -181,7 +182,9 @@ def apps(home: Home) -> str:
     lines += [
         "  outage: 5m # the longest downtime, with the time for a rollback",
         f"  soak: {SOAK / 3600:.0f}h",
-        *([] if home.all_at_once else ["  trial: run # starts each app on a copy of its data before its downtime"]),
+        "  trial: run # a failure of `migrate try app NAME` stops the evening"
+        if home.all_at_once
+        else "  trial: run # starts each app on a copy of its data before its downtime",
         "",
         "apps:" if home.apps else "apps: {}",
     ]
@@ -297,12 +300,15 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
         announce = {"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": place, "spec": {"ipAddressPools": ["home"]}}
         yield "talos/addresses.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, announce])
     if home.converts_machines:
-        blocks = [{"start": start, "stop": stop}]
-        pool = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumLoadBalancerIPPool", "metadata": {"name": "talos"}, "spec": {"blocks": blocks}}
+        values = (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8")
+        if serves_at_nodes(home):
+            yield "talos/cilium.yaml", values + AT_NODES
+            return
+        pools = pools_for_cilium(home, {"start": start, "stop": stop})
         spec = {"loadBalancerIPs": True}  # `externalIPs` would take addresses from the machines of K3s (facts/cilium#external-ips)
         policy = {"apiVersion": "cilium.io/v2alpha1", "kind": "CiliumL2AnnouncementPolicy", "metadata": {"name": "all"}, "spec": spec}
-        yield "talos/cilium.yaml", (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8")
-        yield "talos/load-balancer.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, policy])
+        yield "talos/cilium.yaml", values
+        yield "talos/load-balancer.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [*pools, policy])
 
 
 def _documents(comment: str, documents: Sequence[dict[str, Any]]) -> str:

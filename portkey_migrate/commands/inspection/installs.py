@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.objects import annotations_of, labels_of, short_kind
 from portkey_migrate.apps.assignment.platform_parts import main_image
-from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
+from portkey_migrate.apps.platform.seed import CUSTOM_DNS, GITOPS_KEYS, SEALED_SECRETS_KEY
 from portkey_migrate.apps.workloads.pod_security import needs_privileged
 from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.home import Home, describe, gives_addresses
@@ -27,6 +28,7 @@ from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.plan.commands import with_overrides
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.helm import texts_in
+from portkey_migrate.traffic.home_dns import dns_servers
 
 _OF_PRODUCT = {ARGOCD: "argocd", "flux": "flux-system", "local-path": "local-path-provisioner"}
 #: These are installed after all storage.
@@ -203,11 +205,25 @@ def tasks(home: Home) -> Iterator[Item]:
         is_first = release is firsts.get(release.component.name)
         name = release.component.name.removesuffix("-system") if is_first else f"{release.name.replace('.', '-')}-in-{release.namespace}"
         yield Item({"task": f"install-{name}"[:63].rstrip("-"), **_install(release, home)}, _comment(release))
-    yield from _copy_task("copy-platform-settings", settings.copied, "as K3s has them when the task runs")
+    copied = [key for key in settings.copied if key != CUSTOM_DNS or not _forwards_all_names_to_an_app(home)]
+    yield from _copy_task("copy-platform-settings", copied, "as K3s has them when the task runs")
     for other in other_components(home, found):
         yield from (Item({"task": "", "component": other.name} | item.values, item.comment) for item in _carry(other, home))
     yield from _storage(home)
     yield from _installed_apps(home)
+
+
+def tasks_after_dns(home: Home) -> Iterator[Item]:
+    """The tasks that have to wait until the DNS server of the home runs on Talos."""
+    if _forwards_all_names_to_an_app(home) and CUSTOM_DNS in Settings(home, releases(home)).copied:
+        yield from _copy_task("copy-custom-dns", [CUSTOM_DNS], "only now, because it sends all queries of Pods to that server")
+
+
+def _forwards_all_names_to_an_app(home: Home) -> bool:
+    files = value_at(home.assignment.objects.get(CUSTOM_DNS), "data") or {}
+    overrides = "\n".join(text for name, text in files.items() if name.endswith(".override"))
+    targets = re.findall(r"[\d.]+", " ".join(re.findall(r"forward\s+\.\s(.*)", overrides)))
+    return home.all_at_once and any(addresses.intersection(targets) for addresses in dns_servers(home.assignment).values())
 
 
 def _allow_host_access(home: Home, other: OtherComponent | None = None) -> Iterator[Item]:

@@ -15,6 +15,7 @@ from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.gitops.argocd.folder import DEPLOYS_APPS
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.commands.inspection import monitoring, rook
+from portkey_migrate.commands.inspection.addresses import kept, of_machines
 from portkey_migrate.commands.inspection.home import Home
 from portkey_migrate.commands.inspection.products import MONITORING, components
 from portkey_migrate.commands.inspection.releases import GITOPS, Release, charts_of
@@ -48,7 +49,7 @@ class Override(NamedTuple):
 def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     """The overrides of a release, by the path of each value."""
     values = flatten(release.values)
-    found = dict.fromkeys(address_requests(release.values), Override(None, "Talos has its own addresses"))
+    found = {path: _address_on_talos(path, values[path], home) for path in address_requests(release.values)}
     for path, value in values.items():
         if value and release.component.name in GITOPS and (root := DEPLOYS_APPS.match(path)):
             found[root[0]] = Override(None, "could start apps before their turn")
@@ -66,6 +67,13 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
         elif own != value and not (path == "installCRDs" and values.get(f"{prefix}crds.enabled")):
             found[prefix + path] = Override(value, reason)
     return found | {path: Override(value, reason) for path, value, reason in rook.without_pools(release, home)}
+
+
+def _address_on_talos(path: str, value: Any, home: Home) -> Override:
+    if path.endswith("externalIPs") and (staying := sorted(of_machines(home).intersection(texts_in(value)))):
+        return Override(staying, "the machines keep these addresses")
+    is_kept = kept(home).intersection(texts_in(value))
+    return Override(None, "Cilium gives it the same address" if is_kept else "Talos has its own addresses")
 
 
 def _has_monitoring_api(release: Release, home: Home) -> bool:
@@ -125,7 +133,7 @@ def traces_of_k3s(value: Any, home: Home) -> set[str]:
     for address in addresses:
         with suppress(ValueError):
             traces |= {address} if any(map(IPv4Network(address, strict=False).subnet_of, own)) else set()
-    return traces
+    return traces - kept(home) if traces else traces
 
 
 def _networks_of_k3s(home: Home) -> Iterator[IPv4Network]:

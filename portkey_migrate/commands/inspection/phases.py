@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
 from portkey_migrate.commands.inspection import gitops, installs
+from portkey_migrate.commands.inspection.addresses import kept, serves_at_nodes
 from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.home import Home, gives_addresses
 from portkey_migrate.commands.inspection.installs import Item
@@ -16,6 +17,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
+from portkey_migrate.traffic.home_dns import dns_servers
 
 #: The task that waits for the operator's Talos cluster.
 TALOS_RUNS = "talos-runs"
@@ -58,23 +60,31 @@ def phases(home: Home) -> list[Phase]:
 
 def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> list[Phase]:
     """Everything stops, all machines are converted, and everything starts again. An app waits for its files, and GitOps for the apps."""
+    for_dns = _for_dns(home)
+    others = [app for app in apps if app not in for_dns]
+    names = [Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in home.apps) else []
+    keeps_records = bool(home.addresses("source")) and kept(home).issuperset(home.addresses("source"))
 
-    def each(state: str) -> list[Row]:
-        return [[Item({"app": app, **({"to": state} if state else {})}) for app in apps]] if apps else []
+    def each(state: str, chosen: Sequence[str] = apps) -> list[Row]:
+        return [[Item({"app": app, **({"to": state} if state else {})}) for app in chosen]] if chosen else []
 
     rows: list[Row] = [
         Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine"),
         *each("prepared"),
         Item({"task": "begin-downtime"}, "says how long it will be, and asks"),
-        *each(EXPORTED),
+        *each(EXPORTED, others),
+        *(Item({"app": app, "to": EXPORTED}, "DNS stops last") for app in reversed(for_dns)),
         Item({"task": "export-k3s"}, "its objects, with the values of Secrets"),
         Item({"node": machines[0], "to": "installed"}),  # the others would wait for etcd for only 30 minutes (facts/talos#joining)
         *_network(home, machines[0]),
         *_joined(machines),
         *installs.tasks(home),
         *gitops.tasks_before_apps(home),
-        *([Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in home.apps) else []),
-        *each("protected"),
+        *(Item({"app": app, "to": "protected"}, "DNS starts first") for app in for_dns),
+        *installs.tasks_after_dns(home),
+        *([] if keeps_records else names),
+        *each("protected", others),
+        *(names if keeps_records else []),  # nobody has to wait for its question
         *each(""),
         *gitops.tasks_after_apps(home),
     ]
@@ -85,6 +95,21 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
             "The files of the apps are exported before, while they run. From begin-downtime on, all apps are down until they start on Talos.",
         ),
     ]  # fmt: skip
+
+
+def _for_dns(home: Home) -> list[str]:
+    """The apps that serve DNS to the home, after those that they call, such as an upstream resolver or a database."""
+    calls = {app.name: app.calls for app in home.apps}
+    seen: set[str] = set()
+
+    def with_called(names: Iterable[str]) -> Iterator[str]:
+        for name in names:
+            if name not in seen:
+                seen.add(name)
+                yield from with_called(calls[name])
+                yield name
+
+    return list(with_called(dns_servers(home.assignment)))
 
 
 def _preparation(home: Home) -> Iterator[Row]:
@@ -122,10 +147,15 @@ def _network(home: Home, first: str) -> Iterator[Row]:
         "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", VERSIONS["cilium"].proposed,
         "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
     ]  # fmt: skip
+    why = "nodes become ready only with a network"
+    if serves_at_nodes(home):
+        done = [*installs.KUBECTL, "--namespace=kube-system", "get", "daemonset/cilium"]
+        yield Item({"task": "install-cilium", "run": cilium, "done": done, "timeout": "15m"}, why)
+        return
     pool = [*installs.KUBECTL, "apply", "--server-side", "--filename", "{plan}/talos/load-balancer.yaml"]
     yield Item({"task": "addresses-are-free", "ask": installs.ADDRESSES.format(file="talos/load-balancer.yaml")})
     done = [*installs.KUBECTL, "get", "ciliumloadbalancerippool/talos", "ciliuml2announcementpolicy/all"]
-    yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, "nodes become ready only with a network")
+    yield Item({"task": "install-cilium", "run": [cilium, pool], "done": done, "timeout": "15m"}, why)
 
 
 def _joined(machines: Sequence[str]) -> list[Row]:

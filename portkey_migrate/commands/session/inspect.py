@@ -203,7 +203,13 @@ def _texts(repo: str, folder: str) -> dict[str, str | None]:
 
 def _warnings(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
-    return [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
+    found = [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
+    if home.target is None and not home.converts_machines:
+        found.append(
+            "This plan needs a second machine for Talos. To convert your only one in an evening, delete phases/, talos/ and git/, "
+            "and run `migrate init --strategy all-at-once`."
+        )
+    return found
 
 
 def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:

@@ -149,6 +149,7 @@ class Viewer:
             "network-fits-talos",
             "talos-gets-the-registries",
             "talos-disks-have-room",
+            *(("addresses-are-kept", "names-outlast-k3s") if self.plan.all_at_once is not None else ()),
         ):
             check = replace(registry.check_by_id(id_), blocks=self.plan.all_at_once is not None)
             try:

@@ -19,6 +19,8 @@ LOSSES = {
     "images": "an image that no registry was shown to have for Talos, if everything moves at once",
     "node-labels": "the node that a workload asks for",
     "routes": "routes whose controller or Gateway the plan does not give to Talos",
+    "addresses": "an address of a Service that Talos does not get in one evening",
+    "custom-dns": "the names that `coredns-custom` gives to Pods",
     "tunnels": "a machine's tunnel, such as WireGuard or Tailscale",
 }
 

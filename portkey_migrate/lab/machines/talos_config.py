@@ -106,7 +106,8 @@ def patched(documents: Sequence[Object], patches: Iterable[Object]) -> list[Obje
 
 def _merged(old: Any, new: Any, key: str = "") -> Any:
     if isinstance(old, Mapping) and isinstance(new, Mapping):
-        return {**old, **{name: _merged(old[name], value, name) if name in old else value for name, value in new.items()}}
+        both = {**old, **{name: _merged(old[name], value, name) if name in old else value for name, value in new.items()}}
+        return {name: value for name, value in both.items() if new.get(name) != {"$patch": "delete"}}
     if isinstance(old, list) and isinstance(new, list) and key not in _REPLACED:
         return [*old, *new]
     return new

@@ -83,7 +83,9 @@ def fingerprint(crt: str, cluster: str) -> str:
 
 
 def _ingress_at(world: Simulation, address: str) -> IngressController | None:
-    return next((one for one in world.environment.ingresses.values() if address in one.addresses(world)), None)
+    """A cluster that has stopped still lists the addresses that the other one has taken over."""
+    holders = (ingress for ingress in world.environment.ingresses.values() if address in ingress.addresses(world))
+    return min(holders, key=lambda ingress: ingress.cluster in world.silent_clusters, default=None)
 
 
 def _own_page(ingress: IngressController, status: int) -> Answer:

@@ -24,7 +24,16 @@ from portkey_migrate.lab.gitops.flux import GitRepositories, HelmReleases, Kusto
 from portkey_migrate.lab.initial_objects import as_rendered, create_missing, secret_value, workload_spec
 from portkey_migrate.lab.objects.kinds import KINDS
 from portkey_migrate.lab.objects.store import Object, Writer
-from portkey_migrate.lab.platform.controllers import CephClusters, CertManager, GpuDevices, MetalLB, ServiceAddresses, Snapshots, StoredSecrets
+from portkey_migrate.lab.platform.controllers import (
+    NODE_IPAM,
+    CephClusters,
+    CertManager,
+    GpuDevices,
+    MetalLB,
+    ServiceAddresses,
+    Snapshots,
+    StoredSecrets,
+)
 from portkey_migrate.lab.platform.operators import MariaDBs, PrometheusOperator, RunnerSets
 from portkey_migrate.lab.storage.volumes import DRIVER
 from portkey_migrate.lab.world import Simulation
@@ -45,6 +54,11 @@ def traefik_objects(release: Release) -> list[Object]:
         {"kind": "Service", "metadata": metadata, "spec": spec},
         {"kind": "IngressClass", "metadata": {"name": release.full_name, "annotations": annotations}, "spec": {"controller": CONTROLLER}},
     ]
+
+
+def cilium_objects(release: Release) -> list[Object]:
+    has_node_ipam = release.value("nodeIPAM.enabled") and release.value("defaultLBServiceIPAM") == "nodeipam"
+    return [{"kind": "ConfigMap", "metadata": {"name": "cilium-config"}, "data": dict(NODE_IPAM)}] if has_node_ipam else []
 
 
 def local_path_objects(release: Release) -> list[Object]:
@@ -203,6 +217,7 @@ COMPONENTS: dict[str, Component] = {one.chart: one for one in (
         "cilium", "https://helm.cilium.io/",
         (Workload("DaemonSet", "cilium", host=True, label=("k8s-app", "cilium")), Workload("Deployment", "cilium-operator", host=True)),
         defines=("CiliumLoadBalancerIPPool", "CiliumL2AnnouncementPolicy"), defined_in="operator", controllers=(ServiceAddresses,),
+        objects=cilium_objects,
     ),
     Component("kubelet-csr-approver", "https://postfinance.github.io/kubelet-csr-approver", (Workload("Deployment", "{name}"),)),
     Component("rook-ceph", _ROOK, (Workload("Deployment", "rook-ceph-operator"),), defines=("CephCluster",), defined_in="templates",

@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 
 #: The label of the network plugin's Pods.
 NETWORK_PLUGIN = ("k8s-app", "cilium")
+#: With this setting of Cilium, Services get the addresses of the nodes that lack the label (facts/cilium#addresses-of-the-nodes).
+NODE_IPAM = {"default-lb-service-ipam": "nodeipam"}
+_EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 GPU_PLUGIN = ("app", "intel-gpu-plugin")
 GPU = "gpu.intel.com/i915"
 _INTEGRATED_GPU = "00:02"  # the PCI address of Intel's integrated GPUs
@@ -78,14 +81,18 @@ class ServiceAddresses(Controller):
     """Cilium's LB IPAM: a Service of type LoadBalancer gets an address from a pool, as soon as there is one."""
 
     name = "cilium-lb-ipam"
-    kinds = frozenset({"Service", "CiliumLoadBalancerIPPool"})
+    kinds = frozenset({"Service", "CiliumLoadBalancerIPPool", "Node"})
     annotations: tuple[str, ...] = ("lbipam.cilium.io/ips", "io.cilium/lb-ipam-ips")  # with which a Service requests addresses
 
     def affected_keys(self, world: Simulation, kind: str, obj: Object, old: Object | None, new: Object | None) -> Iterable[tuple[Key, float]]:
-        yield ("services",), world.rng(f"{self.cluster}/lb-ipam").uniform(0.05, 0.5)
+        if kind != "Node" or self._has_node_ipam(world):
+            yield ("services",), world.rng(f"{self.cluster}/lb-ipam").uniform(0.05, 0.5)
 
     def handle_key(self, world: Simulation, now: float, key: Key) -> None:
         services = self.list(world, "Service")
+        if self._has_node_ipam(world):
+            self._give_addresses_of_nodes(world, services)
+            return
         used = {address for service in services if service["spec"].get("type") == "LoadBalancer" for address in _addresses(service)}
         for service in services:
             has = _addresses(service)
@@ -104,12 +111,23 @@ class ServiceAddresses(Controller):
                 used |= {*new}
                 self.patch(world, service, {"status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in new]}}})
 
+    def _has_node_ipam(self, world: Simulation) -> bool:
+        return (self.get(world, "ConfigMap", "kube-system", "cilium-config") or {}).get("data") == NODE_IPAM
+
+    def _give_addresses_of_nodes(self, world: Simulation, services: Iterable[Object]) -> None:
+        nodes = (node["metadata"] for node in self.list(world, "Node"))
+        places = [{"ip": node_ip(world, self.cluster, node["name"])} for node in nodes if _EXCLUDED not in node.get("labels", {})]
+        for service in services:
+            if service["spec"].get("type") == "LoadBalancer":
+                self.set_status(world, service, {"loadBalancer": {"ingress": places} if places else {}})
+
     def _pool(self, world: Simulation, service: Object, *, is_requested: bool) -> Iterator[str]:
-        """The addresses that a Service may get. Of a selector, only the terms with `In` for its name and its namespace are read."""
+        """The addresses that a Service may get. Of a selector, only the terms with `In` or `NotIn` for its name and its namespace are read."""
         labels = {f"io.kubernetes.service.{key}": service["metadata"][key] for key in ("namespace", "name")}
         for pool in self.list(world, "CiliumLoadBalancerIPPool"):
             terms = items_at(pool, "spec", "serviceSelector", "matchExpressions")
-            for block in items_at(pool, "spec", "blocks") if all(labels.get(term["key"]) in term["values"] for term in terms) else ():
+            is_selected = all((labels.get(term["key"]) in term["values"]) == (term["operator"] == "In") for term in terms)
+            for block in items_at(pool, "spec", "blocks") if is_selected else ():
                 yield from _range([block[key] for key in ("cidr", "start", "stop") if key in block])
 
 

@@ -74,6 +74,8 @@ def _begin(task: Task, inventory: None) -> Recipe:
             *map(Check, ("data-on-machines-is-in-the-plan", "plan-can-finish", "no-data-ends-with-a-pod", *before, *machines)),
             *map(Check, ("talos-kernel-suffices", "copies-are-valid", "pods-pass-pod-security", "images-outlive-k3s")),
             *downloads(task),
+            Check("addresses-are-kept"),
+            Check("names-outlast-k3s"),
             Check("names-lead-to-talos"),
             Check("downtime-is-within-limit"),
             Confirm(question, typed=True),

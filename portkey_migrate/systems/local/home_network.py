@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from contextlib import suppress
+from pathlib import Path
 
 from portkey_migrate.core.ports import DnsReply
 
@@ -29,6 +30,13 @@ class RealHomeNetwork:
             with suppress(exception.DNSException, ValueError):
                 servers += map(str, resolver.Resolver(file).nameservers)
         return [server for server in servers if not server.startswith("127.")]
+
+    def is_in_hosts_file(self, name: str) -> bool:
+        try:
+            lines = Path("/etc/hosts").read_text(encoding="utf-8", errors="replace").lower().splitlines()
+        except OSError:
+            return False
+        return any(name.lower() in line.partition("#")[0].split()[1:] for line in lines)
 
     def tunnel_to(self, address: str) -> str:
         import psutil

@@ -37,6 +37,8 @@ def clients_know_the_address(context: Context) -> CheckResult:
             staying.append(f"{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else 'no address yet'} on Talos")
         elif numbers := [str(port.node_port) for port in ports if port.node_port]:
             staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, also on those of K3s")
+    if external := _external_ips(context):
+        staying.append(f"the external IP {listed(external)} ends with K3s")
     values = {"value": len(staying), "threshold": 0, "cluster": "both"}
     if not staying:
         return ok("no address of the app ends with K3s", **values)
@@ -69,12 +71,21 @@ def addresses_can_move(context: Context) -> CheckResult:
     return _with_external_addresses(context, result) if result.passes else result
 
 
+def _external_ips(context: Context) -> list[str]:
+    """Those of the app on K3s, each with its Service."""
+    inventory = inventory_of(context)
+    found = []
+    for namespace in inventory.namespaces:
+        for service in context.list("source", "Service", namespace):
+            if f"Service/{name_of(service)}" in (*inventory.owned, *inventory.shared):
+                found += [f"{address} (Service {name_of(service)})" for address in pools.external_ips(service)]
+    return found
+
+
 def _with_external_addresses(context: Context, result: CheckResult) -> CheckResult:
     """A copy of a Service has no `externalIPs`. GitOps gives it those of Git during the move, and Helm at the next upgrade."""
     inventory = inventory_of(context)
-    services = (service for namespace in inventory.namespaces for service in context.list("source", "Service", namespace))
-    own = (service for service in services if f"Service/{name_of(service)}" in (*inventory.owned, *inventory.shared))
-    addresses = [f"{address} (Service {name_of(service)})" for service in own for address in value_at(service, "spec.externalIPs") or ()]
+    addresses = _external_ips(context)
     policies = readable(context, "target", _L2_POLICY) if addresses else ()
     if policies is not None and not any(value_at(policy, "spec.externalIPs") for policy in policies):
         return result

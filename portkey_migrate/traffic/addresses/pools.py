@@ -5,13 +5,14 @@ See facts/platform-components#one-address-on-two-clusters.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
+from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
@@ -70,6 +71,14 @@ class Pool(NamedTuple):
 
     def contains(self, address: str) -> bool:
         return any(first <= found <= last for found, _ in address_range([address]) for first, last in ranges_of(self.manifest))
+
+    def is_reserved(self, service: ObjectKey, address: str) -> bool:
+        """Whether the pool has only this address, and selects the Service by its name."""
+        names = [value_at(self.manifest, r"spec.serviceSelector.matchLabels.io\.kubernetes\.service\.name")]
+        for term in value_at(self.manifest, "spec.serviceSelector.matchExpressions") or ():
+            if (term.get("key"), term.get("operator")) == ("io.kubernetes.service.name", "In"):
+                names += term.get("values") or ()
+        return service.name in names and list(ranges_of(self.manifest)) == list(address_range([address]))
 
 
 def pools_of(context: Context, side: str) -> list[Pool]:
@@ -154,11 +163,26 @@ def ipv4_network(text: str) -> IPv4Network | None:
 # ---- where clients reach an app without a route ----
 
 
+def external_ips(service: Manifest) -> list[str]:
+    return list(value_at(service, "spec.externalIPs") or ())
+
+
+def addresses_of_machines(assignment: Assignment, names: Collection[str] | None = None) -> set[str]:
+    """The IPv4 addresses that the nodes of K3s keep with Talos. `names`: only of these nodes."""
+    nodes = (assignment.objects[key] for key in assignment.index.of_kind("Node") if names is None or key.name in names)
+    return set(filter(ipv4_network, map(address_of, nodes)))
+
+
 def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Workload], context: Context) -> tuple[OpenPort, ...]:
-    """Each port of each Service of type NodePort or LoadBalancer that the app has, or that an operator has created for its Pods."""
+    """Each port of each Service of type NodePort or LoadBalancer that the app has, or that an operator has created for its Pods.
+
+    If everything moves at once, also those of a Service whose `externalIPs` are the addresses of machines.
+    """
     assigned, objects = assignment.apps[app.name], assignment.objects
     created = [key for key in assigned.created if key.kind == "Service" and any(selects(objects[key], workload) for workload in workloads)]
-    keys = [key for key in (*assigned.of_kind("Service"), *created) if value_at(objects[key], "spec.type") in ("NodePort", "LoadBalancer")]
+    staying = set() if app.strategy == ROLLING else addresses_of_machines(assignment, context.plan.k3s_machines)
+    external = {key: tuple(ip for ip in external_ips(objects[key]) if ip in staying) for key in (*assigned.of_kind("Service"), *created)}
+    keys = [key for key in external if external[key] or value_at(objects[key], "spec.type") in ("NodePort", "LoadBalancer")]
     own = [key for key in keys if key in assigned.owned and not app.installed]
     moving = [key for key in own if can_move(key, own, assignment)]
     if moving and context.has_target and not pools_of(context, "target") and not unread_pool_kinds(context, "target"):
@@ -169,13 +193,14 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
         sharing_key = _key_if_shared(key, assignment) if stays else ""
         for port in ports_of(objects[key], moves=key in moving):
             is_forwarded = stays and app.strategy == ROLLING and _can_be_forwarded(port, objects[key], assignment)
-            ports.append(replace(port, is_forwarded=is_forwarded, sharing_key=sharing_key))
+            addresses = port.addresses or external[key]
+            ports.append(replace(port, addresses=addresses, is_forwarded=is_forwarded, sharing_key=sharing_key, external_ips=external[key]))
     return tuple(ports)
 
 
 def _can_be_forwarded(port: OpenPort, service: Manifest, assignment: Assignment) -> bool:
     """A port without a node port must not get one. A pool can take a shared address from a Service whose policy changes."""
-    keeps_address = not port.is_local or not any(_is_of_a_pool(address, assignment) for address in port.addresses)
+    keeps_address = not port.is_local or not any(is_of_a_pool(address, assignment) for address in port.addresses)
     return port.protocol == UDP and bool(port.node_port and value_at(service, "spec.selector")) and keeps_address
 
 
@@ -193,7 +218,7 @@ def _sharing_key(service: Manifest) -> str:
     return address
 
 
-def _is_of_a_pool(address: str, assignment: Assignment) -> bool:
+def is_of_a_pool(address: str, assignment: Assignment) -> bool:
     for product in LOAD_BALANCERS:
         if any(Pool(product, assignment.objects[key]).contains(address) for key in assignment.index.of_kind(product.pool_kind)):
             return True
@@ -214,7 +239,7 @@ def can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment) -
     if len(addresses) != 1:
         return False
     of_nodes = {entry.get("address") for node in index.of_kind("Node") for entry in value_at(assignment.objects[node], "status.addresses") or []}
-    if addresses[0] in of_nodes or not _is_of_a_pool(addresses[0], assignment):
+    if addresses[0] in of_nodes or not is_of_a_pool(addresses[0], assignment):
         return False
     holders = {other: held for other in index.of_kind("Service") if addresses[0] in (held := published_addresses(assignment.objects[other]))}
     return all(other in own and held == addresses for other, held in holders.items())

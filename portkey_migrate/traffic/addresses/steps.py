@@ -111,6 +111,19 @@ class KeepNodePorts(_OfService):
         return result
 
 
+class KeepExternalIps(_OfService):
+    """Gives a Service on Talos its `externalIPs`, which a copy lacks because it could take them from a running K3s."""
+
+    kind = "external-ips"
+    sharing = Sharing.WITH_APPS
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        if pools.external_ips(self._existing(observed, context)):  # from Git
+            return {}
+        port = self._open_ports(context)[0]
+        return {"spec.externalIPs": list(port.external_ips), **({_POLICY: "Local"} if port.is_local else {})}
+
+
 class AddressStep(Step):
     address: str
 
@@ -282,13 +295,18 @@ def to_source(inventory: AppInventory) -> list[Item]:
 def without_source(inventory: AppInventory) -> list[Item]:
     """If everything moves at once, K3s has ended before the Services exist on Talos."""
     takes = (TakeServiceAddress(*service, k3s_has_ended=True) for service in _moving(inventory))
-    return [*_keep_node_ports(inventory, parks=False), *_allow(inventory), *takes, *share_addresses(inventory)]
+    external = dict.fromkeys(KeepExternalIps(port.namespace, port.service) for port in _arriving(inventory) if port.external_ips)
+    return [*_keep_node_ports(inventory, parks=False), *external, *_allow(inventory), *takes, *share_addresses(inventory)]
+
+
+def _arriving(inventory: AppInventory) -> list[OpenPort]:
+    """An operator would undo a change of a Service that it has created, and an installed app has its own Services on Talos."""
+    arriving = () if inventory.installed else (*inventory.owned, *inventory.shared)
+    return [port for port in inventory.open_ports if f"Service/{port.namespace}/{port.service}" in arriving]
 
 
 def _keep_node_ports(inventory: AppInventory, *, parks: bool) -> list[Item]:
-    """An operator would undo a change of a Service that it has created, and an installed app has its own Services on Talos."""
-    arriving = () if inventory.installed else (*inventory.owned, *inventory.shared)
-    ports = [port for port in inventory.open_ports if (port.node_port or port.moves) and f"Service/{port.namespace}/{port.service}" in arriving]
+    ports = [port for port in _arriving(inventory) if port.node_port or port.moves]
     return list(dict.fromkeys(KeepNodePorts(port.namespace, port.service, parks and port.moves) for port in ports))
 
 

@@ -105,7 +105,7 @@ def address_of(context: Context, inventory: AppInventory, place: Place, side: Si
     assert place.open_port is not None  # noqa: S101 (a place is one of the two)
     service = place.open_port.service_ref(side)
     if not place.is_node_port:
-        return next(iter(published_addresses(service_at(context, service))), "")
+        return next(iter(published_addresses(service_at(context, service)) or place.open_port.external_ips), "")
     # With `externalTrafficPolicy: Local`, only a node with a Pod of the Service answers.
     with_pod = {value_at(pod, "spec.nodeName") for pod in ready_pods_behind(context, service)}
     nodes = sorted(context.list(side, "Node"), key=lambda node: node["metadata"]["name"] not in with_pod)

@@ -32,7 +32,7 @@ class Home:
             for needed in (name, *apps.load(name).Users.needs):
                 self.clients[needed] = apps.load(needed).Users(needed, case)
         case.source.kubectl("apply", *(f"--filename={CASES / 'apps' / name}.yaml" for name in self.clients))
-        for cluster in case.clusters:
+        for cluster in case.clusters if "prometheus" in self.clients else ():
             stack.callback(cluster.kubectl, "delete", "clusterrole,clusterrolebinding", "prometheus", "--ignore-not-found")
         self._point_names_to(case.source)
         case.source.wait_for_workloads(*self.clients, seconds=900)

@@ -14,6 +14,7 @@ from tests.e2e.site.pod_network import PodNetwork
 from tests.e2e.site.waiting import Repeated
 
 CILIUM = "/apis/apps/v1/namespaces/kube-system/daemonsets/cilium"
+EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 POOLS = "/apis/cilium.io/v2alpha1/ciliumloadbalancerippools"
 
 
@@ -55,9 +56,12 @@ class TalosCluster(ClusterApi):
             if settings := next((settings for settings in found if settings["ca"].get("key")), None):
                 self._write_credentials(settings["ca"])
                 self._pod_network = PodNetwork(self, settings["network"]["podSubnets"][0])
-        elif self.get(CILIUM):
+        elif cilium := self.get(CILIUM):
             self._pod_network.connect()
-            self._give_addresses()
+            if cilium["metadata"]["annotations"].get("addresses") == "nodeipam":
+                self._give_addresses_of_nodes()
+            else:
+                self._give_addresses()
 
     def _write_credentials(self, authority):
         for part in ("crt", "key"):
@@ -66,6 +70,17 @@ class TalosCluster(ClusterApi):
         run("openssl", "req", "-x509", *NEW_KEY, "-subj", "/O=system:masters/CN=tests", *signed, cwd=self.folder)
         self._session.cert = certificate, key = (str(self.folder / "admin.crt"), str(self.folder / "admin.key"))
         self._write_kubeconfig({"client-certificate": certificate, "client-key": key})
+
+    def _give_addresses_of_nodes(self):
+        """`test_kept_addresses.py` shows the same of the real Cilium."""
+        nodes = self.get(f"/api/v1/nodes?labelSelector=!{EXCLUDED}")["items"]
+        places = []
+        for node in nodes:
+            places += [{"ip": entry["address"]} for entry in node["status"]["addresses"] if entry["type"] == "InternalIP"]
+        for service in balanced_services(self):
+            if list(addresses_of(service)) != [place["ip"] for place in places]:
+                path = "/api/v1/namespaces/{namespace}/services/{name}/status".format_map(service["metadata"])
+                self.patch(path, {"status": {"loadBalancer": {"ingress": places}}})
 
     def _give_addresses(self):
         blocks = [block for pool in (self.get(POOLS) or {}).get("items", ()) for block in pool["spec"]["blocks"]]

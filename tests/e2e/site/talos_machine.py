@@ -21,6 +21,7 @@ class TalosMachine:
         """The attributes can be changed until the machine starts."""
         self.machine, self.disks = machine, disks
         self.has_permanent_mac = True
+        self.finds_installer = lambda: True  # asked for each configuration. Without it, Talos restarts in maintenance, and no disk changes
         self.system_disk = None  # on which Talos is installed
         self.starts = 0
         self.talosctl = talos_hardware.talosctl(machine.folder.parent)
@@ -39,14 +40,17 @@ class TalosMachine:
 
     def start_from_iso(self):
         """Starts Talos in maintenance, at the address that the machine had. After an installation it restarts from its disk."""
+        self._start_in_maintenance()
+        self._power = Repeated(self._restart_when_due, 0.2)
+        wait_for(f"Talos on {self.machine.name}", self._listens)
+
+    def _start_in_maintenance(self):
         shutil.rmtree(self._container.disk)
         self.system_disk = None
         ip([], *(f"link set {card.port} down" for card in self.machine.cards))
         talos_hardware.describe(self)
         lease = (f"address add {self.machine.address}/24 dev eth0", "link set eth0 up", f"route add default via {COMPUTER}")
         self._container.start("unnamed", {f"eth{number}": card for number, card in enumerate(self.machine.cards)}, lease)
-        self._power = Repeated(self._restart_when_due, 0.2)
-        wait_for(f"Talos on {self.machine.name}", self._listens)
 
     def _listens(self):
         assert self._container.runs, f"Talos has ended, see {self.machine.logs / self.machine.name}.talos.log"
@@ -72,8 +76,11 @@ class TalosMachine:
         if self.system_disk is None and self._configuration.exists():
             time.sleep(1)  # the installer takes longer than the reply to `apply-config`
             self._container.stop()
-            self._install()
-            self._start_from_disk()
+            if self.finds_installer():
+                self._install()
+                self._start_from_disk()
+            else:
+                self._start_in_maintenance()
         elif self.system_disk is not None and not self._container.runs:
             self._container.stop()
             self._start_from_disk()

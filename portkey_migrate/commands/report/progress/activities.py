@@ -108,7 +108,7 @@ _STEPS = (
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
     ("", "", "udp-service udp-slice switch-udp-endpoint divert-udp restore-udp allow-sharing share-address"),
-    ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports take-service-address"),
+    ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports external-ips take-service-address"),
     ("", "", "keep-sender end-copy end-receiver end-pull end-placeholder end-export"),
     ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints keep-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----

@@ -11,7 +11,10 @@ subjects: [{kind: ServiceAccount, name: cilium, namespace: kube-system}]
 ---
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: {name: cilium, namespace: kube-system}
+metadata:
+  name: cilium
+  namespace: kube-system
+  annotations: {addresses: "{{ if (.Values.nodeIPAM).enabled }}{{ .Values.defaultLBServiceIPAM }}{{ end }}"} # for talos_cluster.py
 spec:
   selector: {matchLabels: {k8s-app: cilium}}
   template:

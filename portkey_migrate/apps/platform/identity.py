@@ -11,7 +11,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.systems.kube import kube_of
 
 _K3S = "+k3s"
@@ -69,7 +69,9 @@ _WANTED = {"source": ("k3s", "K3s"), "target": ("talos", "Talos")}
 )
 def clusters_are_different(context: Context) -> CheckResult:
     """Source and target are different clusters (UID of kube-system, CA). The source runs K3s and the target runs Talos."""
-    if not all(context.identity.get(side) for side in context.sides):
+    if not context.sides:
+        return skip("K3s has ended, and Talos does not run yet")
+    if not all(context.identity.get(side) for side in ("source", *context.sides)):
         return unknown("the identity of a cluster is not known")
     return _compare(context) if context.has_target else _is_k3s(context)
 

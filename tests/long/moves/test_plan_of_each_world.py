@@ -69,3 +69,16 @@ def failed_previews(operator):
 def test_each_subject_has_a_plan_and_a_preflight(plan, world, tmp_path):
     with lab_operator(tmp_path / "run", world, plan) as operator:
         assert failed_previews(operator) == {}
+
+
+@pytest.mark.parametrize(("world", "strategy"), [("solo", "all-at-once")])
+def test_each_subject_has_a_plan_and_a_preflight_after_k3s_has_ended(plan, world, tmp_path):
+    """The export stands in for K3s, first without Talos and then beside it."""
+    apps = [f"app {name}" for name in load(plan).apps]
+    with lab_operator(tmp_path / "run", world, plan) as operator:
+        for subject in ("", *apps, "task begin-downtime", *apps, "task export-k3s", "node solo --to installed"):
+            result = operator.run_command("advance", *subject.split(), "-y", "--confirm", "home")
+            assert result.code == 0, result
+        assert failed_previews(operator) == {}
+        assert operator.run_command("advance", "-y", "--confirm", "home").code == 0
+        assert failed_previews(operator) == {}

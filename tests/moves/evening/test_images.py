@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.core.model import Phase
 from portkey_migrate.core.model.plan import PhaseItem
 from portkey_migrate.moves.evening.pulls import images_to_pull
@@ -42,6 +43,15 @@ def test_no_pull_moves_a_tag_that_a_pod_takes_from_its_node(tmp_path, policy, sh
     home = home_that_runs(tmp_path, policy)
     inventory = replace(home.inventory(), shares=shares)
     assert [*images_to_pull(home.context(inventory), inventory.members[0])] == asked
+
+
+def test_app_with_data_gets_the_digest_that_ran_before_it_stopped(tmp_path):
+    home = home_that_runs(tmp_path, "Always")
+    context = home.context(replace(home.inventory(), shares=("nas:/a",)))
+    context.results = {"starts-need-no-registry": home.check("starts-need-no-registry")}
+    del home.systems["source"].objects["Pod", "wiki", "wiki-abc-1"]
+    (container,) = CopyObject("Deployment", "wiki", "wiki").content(context)["spec.template.spec.containers"]
+    assert container["image"] == f"bot:1@{DIGEST}"
 
 
 @pytest.mark.parametrize(

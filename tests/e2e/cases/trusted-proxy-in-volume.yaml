@@ -13,7 +13,8 @@ data:
     trusted = [ipaddress.ip_network(text) for text in open("/data/proxies").read().split()]
     def refused(h):
         return h.headers.get("X-Forwarded-For") and not any(ipaddress.ip_address(h.client_address[0].removeprefix("::ffff:")) in network for network in trusted)
-    code = open("/app/web.py").read().replace("= (200, self.answer())", "= (400, {}) if refused(self) else (200, self.answer())")
+    code = open("/app/web.py").read().replace("= (200, ", "= (400, {}) if refused(self) else (200, ")
+    assert code.count("refused(self)") == 1, "web.py has changed"
     exec(code)
 ---
 apiVersion: v1

@@ -9,7 +9,7 @@ MAX_COMMANDS = 6
 FIRST_STATES = {"planned", "todo", "k3s", "pending"}
 LAST_STATES = {"committed", "done", "joined", "closed"}
 #: Talos replaces K3s in these stories, or takes the address of its ingress, so apps restart on other nodes or are down together.
-WITH_MACHINES = ("node", "all-at-once", "addresses")
+WITH_MACHINES = ("node", "all-at-once", "addresses", "failed-installation")
 INSIDE_A_ROLLBACK = ("downtime-of-rollback", "in-removal")
 
 

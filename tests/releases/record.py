@@ -121,6 +121,8 @@ def record(story, plan, work):
     def make_world():
         world = same_lab.make_world(story.world, plan)
         same_lab.give_addresses(world, story.own_addresses)
+        if story.loses_configuration:
+            same_lab.lose_first_configuration(world)
         same_lab.fix_durations("high")
         recorder.watch_lab()
         return world
@@ -131,7 +133,7 @@ def record(story, plan, work):
             recorder.wanted.write_text(json.dumps(command.keep_inside))
             lab.ask("advance", seconds=command.wait)
             result = processes.start(command.line.split(), work / "plan", work / "state", lab.path, folder=work / "output").wait()
-            if result.code or not (recorder.out / command.keep_inside[0]).exists():
+            if result.code != command.exit or not (recorder.out / command.keep_inside[0]).exists():
                 sys.exit(f"`migrate {command.line}` ended with {result.code}, or has no step {command.keep_inside[1]!r}:\n{result.out}{result.err}")
             if command.keep:
                 recorder.keep(command.keep, lab.ask("stats")["now"])

@@ -107,6 +107,8 @@ def operator_at(point, work, monkeypatch):
 def _replayed_world(point, work):
     world = same_lab.make_world(STORIES[point.story].world, work / "plan")
     same_lab.give_addresses(world, STORIES[point.story].own_addresses)
+    if STORIES[point.story].loses_configuration:
+        same_lab.lose_first_configuration(world)
     folder = work / "replay"
     shutil.copytree(work / "operator", folder / "operator")
     kubeconfig.write(world, folder)

@@ -54,6 +54,19 @@ def _with_address(address, manifest):
     return {**manifest, "metadata": metadata, "spec": {**manifest["spec"], "type": "LoadBalancer"}}
 
 
+def lose_first_configuration(world):
+    """Only for the lab's own process, because it changes the class of `world.talos`."""
+    talos = type(world.talos)
+    finish = talos.finish_installation
+
+    def finish_installation(_talos, running, _config):
+        talos.finish_installation = finish
+        running.stage = "maintenance"
+        running.config = None
+
+    talos.finish_installation = finish_installation
+
+
 def fix_durations(end):
     """Everything takes the time at one end of its range, `low` or `high`.
 

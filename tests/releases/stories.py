@@ -14,6 +14,7 @@ class Command:
     keep: str = ""  # the name under which the journal is kept after the command
     keep_inside: tuple[str, str] = ("", "")  # a name, and how the name of a step begins: kept when its call has taken effect, before the reply
     wait: float = 0.0  # seconds before the command
+    exit: int = 0
 
 
 @dataclass(frozen=True)
@@ -23,6 +24,7 @@ class Story:
     world: str  # the name of a world of the lab, or a file beside the plan
     commands: tuple[Command, ...]
     own_addresses: tuple[tuple[str, str], ...] = ()  # an app of Argo CD, and the address that its Service asks of the load balancer
+    loses_configuration: bool = False  # the first installation fails, and leaves the machine in maintenance
 
 
 SOAK = 601.0
@@ -123,4 +125,5 @@ STORIES = {
             Command("advance", keep="committed", wait=SOAK),
         ),
     ),
+    "failed-installation": Story("solo", (Command("advance"), Command("advance", keep="stuck", exit=7)), loses_configuration=True),
 }

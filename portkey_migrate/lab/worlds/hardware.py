@@ -40,6 +40,8 @@ def create_machines(world: Simulation, facts: Facts) -> None:
         if name not in machines:
             machines[name] = Machine(name, _mac(name), disks={"/dev/sda": Disk("/dev/sda", 256)}, boots=["/dev/sda"], cpu=int(node["cpu"]))
         machine = machines[name]
+        if node.get("spare-disk"):
+            machine.disks["/dev/sdb"] = Disk("/dev/sdb", 256)
         machine.address = node["ip"]
         disk = machine.disks[machine.boots[0]]
         disk.system = machine.running = k3s_system.NAME if cluster == k3s_system.CLUSTER else "talos"

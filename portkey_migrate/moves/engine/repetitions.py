@@ -6,12 +6,10 @@ A resumed transition keeps its rows and their values. That would be a dead end i
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, MigrateError, Refused
-from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Fix, Fixes, Hint, arguments
 from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import Node
@@ -20,10 +18,11 @@ from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.machines import recipes
 from portkey_migrate.machines.k3s.hosts import StopK3s
 from portkey_migrate.machines.talos.corrections import correction_of
-from portkey_migrate.machines.talos.discovery import address_of, control_planes, talosctl_line
+from portkey_migrate.machines.talos.discovery import control_planes
 from portkey_migrate.machines.talos.running_system import Running, remedy, running_on
 from portkey_migrate.machines.talos.steps import ApplyConfig, task_of
 from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.engine.machine_advice import depends_on_machines
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.recipes.own_tasks import RUN
 
@@ -37,22 +36,17 @@ class Repetition(NamedTuple):
     why: str
 
 
-def repetitions_before(subjects: Subjects, subject: Subject, say: EventHandler) -> Iterator[Repetition]:
+def repetitions_before(subjects: Subjects, subject: Subject) -> Iterator[Repetition]:
     """Those of the machines come first, because the subject can have failed for their sake. After a success, only its own machine is asked."""
-    if subject.kind == "app" and subjects.plan.all_at_once is None:  # its own checks look at Talos, and it can return to K3s
+    if not depends_on_machines(subjects, subject):
         return
     latest = next(reversed(subjects.journal.transitions(subject.id)), None)
     has_failed = latest is not None and (latest.outcome in ("parked", "blocked") or latest.by_itself)
     for node in subjects.plan.nodes.values():
         machine = subjects.find(f"node/{node.name}")
-        if not (has_failed or subject.id == machine.id) or not _was_configured(subjects, machine):
-            continue
-        if not subjects.reached(machine.id, "joined"):
+        is_being_installed = not subjects.reached(machine.id, "joined") and _was_configured(subjects, machine)
+        if is_being_installed and (has_failed or subject.id == machine.id):
             yield from _of_machine(subjects, machine, node)
-        elif has_failed:
-            with suppress(MigrateError):  # the subject itself may need no talosctl
-                for text in _warnings_about_member(subjects.context(machine), node):
-                    say({"event": "note", "text": f"Warning: {text}"})
     if latest is not None and latest.outcome == "parked":
         yield from _of_commands(subjects, subject, latest)
 
@@ -89,18 +83,6 @@ def _was_configured(subjects: Subjects, subject: Subject) -> bool:
     started = subjects.started_rows(subject, subjects.full_lifecycle(subject).first)
     sent = [(transition, row) for transition, row in started if row.name == ApplyConfig(subject.name).name]
     return any(row.done_at is not None or transition.outcome is not None for transition, row in sent[-1:])
-
-
-def _warnings_about_member(context: Context, node: Node) -> Iterator[str]:
-    """A machine that has joined can have data, and later additions to its configuration. So `migrate` sends it no new one."""
-    running = running_on(context, node)
-    if running in (Running.UNKNOWN, Running.OLD_SYSTEM_BESIDE_TALOS):
-        yield f"{node.name} {running.value}: {remedy(node, running)[0]}."
-    elif running is not Running.TALOS:
-        yield f"{node.name} has lost Talos since it has joined. See docs/trouble/installation.md."
-    elif (correction := correction_of(context, node)) is not None:
-        edit = talosctl_line(context, address_of(context, node), "edit", "machineconfig")
-        yield f"the plan has {' and '.join(correction.changes)} for {node.name}, which has joined already. Make that change yourself: `{edit}`"
 
 
 def _refuse_while_k3s_runs(context: Context, node: Node) -> None:

@@ -35,6 +35,7 @@ from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves.engine import evening_trials, failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
+from portkey_migrate.moves.engine.machine_advice import add_advice_about_machines
 from portkey_migrate.moves.engine.planned_trial import try_before_downtime
 from portkey_migrate.moves.engine.questions import rollback_keeps
 from portkey_migrate.moves.engine.repetitions import repetitions_before
@@ -133,7 +134,7 @@ class Transitions:
         return replace(self._at_gate(subject), details={"trial": trial.document()} if trial is not None else {})
 
     def _repeat_what_has_not_held(self, subject: Subject) -> None:
-        for repeated, dest, items, why in repetitions_before(self.subjects, subject, self.say):
+        for repeated, dest, items, why in repetitions_before(self.subjects, subject):
             Repeat(self.subjects.lifecycle(repeated), repeated, dest, self.execution, self.fail, dest, items, why).fire()
 
     def _report_changed_method(self, subject: Subject) -> None:
@@ -326,6 +327,7 @@ class Transitions:
 
     def fail(self, transition: Transition, subject: Subject, error: MigrateError) -> NoReturn:
         """Ends a failed transition: refused if nothing was sent, else rolled back automatically, or parked after the switchover."""
+        add_advice_about_machines(self.subjects, subject, error)
         attempts = any(row.attempt for row in self.subjects.journal.rows(transition.id))
         attempts |= transition.is_repetition and transition.leaves != transition.reaches  # those of the transition that it has replaced
         if not attempts and self.subjects.full_lifecycle(subject).rests(transition.leaves):

@@ -44,7 +44,7 @@ def prove_k3s_disk(subjects: Subjects, subject: Subject, say: EventHandler, comm
         return
     context = subjects.context(subject)
     assert context.node is not None  # noqa: S101 (the subject is a node)
-    look = partial(_look_at_disk, context, context.node)
+    look = partial(look_at_k3s_disk, context, context.node)
     result = repeat_until_final(context, look, 0.0)
     if result.verdict == "not-yet":
         _ask_to_start(subjects, subject, command)
@@ -66,7 +66,7 @@ def _ask_to_start(subjects: Subjects, subject: Subject, command: str) -> None:
         raise Refused(f"{subject.id} cannot return to K3s without its old system", why="start it from the Talos ISO again", hint=_WAY_ON)
 
 
-def _look_at_disk(context: Context, node: Node) -> CheckResult:
+def look_at_k3s_disk(context: Context, node: Node) -> CheckResult:
     """The system can start although another disk with the data of K3s was erased, so each disk has to be mounted as before."""
     now = old_system(context, node)
     if now is None:

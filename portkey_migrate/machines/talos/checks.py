@@ -446,7 +446,10 @@ def addresses_have_one_owner(context: Context) -> CheckResult:
     for side in ("source", "target"):  # the virtual address of the target is planned before it exists
         for address, what in _addresses(context, side):
             owners.setdefault(address, {}).setdefault(side, what)
-    twice = {address: sides for address, sides in owners.items() if len(sides) > 1}
+    # A Service of ServiceLB can go on listing a machine that has left K3s.
+    converted = [node for node in context.plan.nodes.values() if node.new is None and context.migration.reached(f"node/{node.name}", "installed")]
+    handed_over = {address_of(context, node) for node in converted}
+    twice = {address: sides for address, sides in owners.items() if len(sides) > 1 and address not in handed_over}
     values = {"value": len(twice), "threshold": 0, "cluster": "both"}
     if twice:
         why = "; ".join(f"{address}: {sides['source']} on K3s and {sides['target']} on Talos" for address, sides in sorted(twice.items()))

@@ -6,6 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.errors import Blocked, Usage
+from portkey_migrate.core.items import Confirm
+from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.results import block, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.model.trials import JUDGING_STEP
@@ -13,6 +15,7 @@ from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.engine import transitions, trial_run
 from portkey_migrate.moves.engine.preview import preview
+from portkey_migrate.moves.recipes.all_at_once import BEGIN
 from portkey_migrate.moves.trial import recipe
 from tests.support import toy_system
 from tests.support.toy_moves import APP, ConfirmingOperator, advance, rollback
@@ -141,3 +144,38 @@ def test_question_and_dry_run_say_that_the_lab_has_no_trial(harness, questions):
     assert harness.run(lambda engine: preview(engine.subjects, "app/x")).words["trial"] == "none, because the lab runs no code of an app"
     assert harness.run(MOVE).state == "protected"
     assert questions == ["Go? It was not tried: the lab runs no code of an app."]
+
+
+# ---- before all apps stop together ----
+
+
+@pytest.fixture
+def evening(harness, questions, monkeypatch):
+    """The command that begins the downtime of all apps. Its task only asks."""
+    monkeypatch.setitem(methods.METHODS, BEGIN.name, replace(BEGIN, forward=lambda *_: {"done": [Confirm("Stop all?")]}))
+    harness.plan = replace(harness.plan, tasks={BEGIN.name: Task(BEGIN.name, BEGIN.name)})
+    return lambda engine: engine.advance(f"task/{BEGIN.name}")
+
+
+def try_and_keep(engine):
+    return trial_run.TrialRun(engine.execution, "app/x", engine.remove_trial, is_requested=False).run(0, keep=True)
+
+
+@pytest.mark.parametrize(("end", "sentence"), [("passed", "Trial on K3s passed: x."), ("killed", "Not tried: x.")])
+def test_evening_removes_a_trial_and_asks_with_its_result(harness, questions, ends, evening, end, sentence):
+    ends.append(end)
+    harness.run(try_and_keep)
+    assert harness.run(evening).state == "done"
+    assert questions == [f"Stop all? {sentence} Talos itself was not tried."]
+    assert not harness.run(lambda engine: engine.subjects.journal.latest_trials())["app/x"].is_left
+
+
+@pytest.mark.parametrize(("key", "sentence"), [("accept-failure", "failed, which the plan accepts: x."), ("skip", "failed: x.")])
+def test_failed_trial_stops_the_evening_only_while_the_plan_says_so(harness, questions, ends, evening, key, sentence):
+    for end in ("failed", "no-room"):
+        ends.append(end)
+        harness.run(try_and_keep)
+        assert harness.run(evening).result.fixes[0].to_copy == "trial: accept-failure"
+    set_key(harness, key)
+    assert harness.run(evening).state == "done"
+    assert questions == [f"Stop all? Trial on K3s {sentence} Talos itself was not tried."]

@@ -13,10 +13,11 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import EXPORTED, AppInventory, Ref, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import MINUTE, as_in_a_plan, count, duration, listed, shell_line
 from portkey_migrate.data.downtime import estimate
-from portkey_migrate.data.exports.repository import EXPORTS, OBJECTS, exports_of
+from portkey_migrate.data.exports.repository import EXPORTS, LAST, OBJECTS, exports_of
+from portkey_migrate.data.exports.steps import BackUpVolume
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.traffic.external_dns import host_names
 
@@ -71,14 +72,32 @@ def k3s_objects_are_exported(context: Context) -> CheckResult:
 
 @check(scenario="export-key-lost", reads=("source",), sources="facts/restic#repositories")
 def everything_is_exported(context: Context) -> CheckResult:
-    """All apps are stopped and exported, and the repository contains the objects of K3s."""
+    """All apps are stopped, and the repository still contains the last export of each volume and the objects of K3s."""
+    if context.plan.all_at_once is None:
+        return skip("the apps move one by one", cluster="source")
     left = [f"app/{name}" for name in context.plan.apps if not context.migration.reached(f"app/{name}", EXPORTED)]
     if left:
         return block(f"not exported yet: {listed(left, _SHOWN)}", Fix(to_copy="migrate advance"), cluster="source")
     objects = k3s_objects_are_exported(context)
     if not objects.passes:
         return objects
+    claims = _last_exports(context)
+    if lost := [claims[snapshot] for snapshot in exports_of(context).missing([*claims])]:
+        fix = Fix("bring back the repository that has them. Or, while no disk is erased, start the evening again", "migrate rollback all")
+        return block(f"the repository no longer contains the last export of {listed(lost, _SHOWN)}", fix, cluster="source")
     return _warning_about_key(context) or ok(f"{count(len(context.plan.apps), 'app')} and the objects of K3s are exported", cluster="source")
+
+
+def _last_exports(context: Context) -> dict[str, str]:
+    """The claims by the snapshot from which Talos will restore each."""
+    results = {row.name: row.result for row in context.migration.sent_rows() if row.result is not None}
+    claims = {}
+    for name in context.plan.apps:
+        inventory = context.migration.recorded(f"app/{name}")
+        for volume in inventory.copied if isinstance(inventory, AppInventory) else ():
+            if result := results.get(BackUpVolume(volume.namespace, volume.claim, LAST).name):
+                claims[str(result.values.get("snapshot"))] = f"{volume.namespace}/{volume.claim}"
+    return claims
 
 
 @check(scenario="downtime-too-long", reads=("source",), sources="facts/simplifications#durations")

@@ -161,6 +161,11 @@ class Exports(HelperPods, System):
         newest = {snapshot["hostname"]: snapshot for snapshot in self._snapshots("") if FIRST in (snapshot.get("tags") or ())}
         return [_size(snapshot) for snapshot in newest.values()]
 
+    def missing(self, ids: Sequence[str]) -> list[str]:
+        """Those of these snapshots that the repository lacks."""
+        present = [snapshot["id"] for snapshot in self._snapshots("")] if ids else []
+        return [id_ for id_ in ids if not any(full.startswith(id_) for full in present)]
+
     def version(self) -> str:
         """The version of restic on this machine; "" if there is none."""
         found = re.match(r"restic (\S+)", self._run([*self._restic, "version"], _SECONDS).stdout)

@@ -38,6 +38,13 @@ from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
 
 _EXISTS = {"exists": True}
+_BEFORE_AN_INSTALLATION: tuple[str, ...] = (
+    "machine-is-in-maintenance",
+    "installer-fits-the-machine",
+    "install-disk-is-known",
+    "talos-secrets-fit",
+    "talos-gets-the-time",
+)
 
 
 def planned_node(context: Context, name: str) -> Node:
@@ -79,7 +86,7 @@ class ApplyConfig(TalosStep):
     name_format = "apply-config:{node}"
     verbs: ClassVar[tuple[str, ...]] = ("patch",)
     timeout = 1800.0  # the machine downloads the installer image, and may not answer until it has restarted
-    required_checks = ("machine-is-in-maintenance", "installer-fits-the-machine", "install-disk-is-known", "talos-secrets-fit", "talos-gets-the-time")
+    required_checks = _BEFORE_AN_INSTALLATION
     node: str = ""
 
     def ref(self, context: Context) -> Ref:
@@ -141,6 +148,7 @@ class ReplaceK3s(ApplyConfig):
     kind = "talos-config-over-k3s"
     on_rollback = OnRollback.IMPOSSIBLE
     effect = "destroys-k3s"
+    required_checks = (*_BEFORE_AN_INSTALLATION, "everything-is-exported")
 
 
 class Bootstrap(TalosStep):

@@ -94,6 +94,12 @@ def cut_power(world, name):
     world.machines.power_off(name, clean=False)
 
 
+def lose_volumes(world, _name):
+    """As after an emptied repository, into which `migrate advance` has saved the objects of K3s again."""
+    for repository in world.exports.repositories.values():
+        repository.snapshots = [snapshot for snapshot in repository.snapshots if snapshot.text]
+
+
 class Operator:
     def __init__(self, rehearsal, machine):
         self.rehearsal = rehearsal
@@ -143,7 +149,7 @@ class Operator:
 def operator_of(before_installation, tmp_path, monkeypatch):
     """The lab is forked from this process, and takes the owner's own actions as scenarios."""
     apply = scenarios.apply
-    actions = {action.__name__: action for action in (reset, start_k3s, cut_power)}
+    actions = {action.__name__: action for action in (reset, start_k3s, cut_power, lose_volumes)}
     monkeypatch.setattr(scenarios, "apply", lambda world, name, node: actions[name](world, node) if name in actions else apply(world, name, node))
 
     @contextmanager
@@ -211,6 +217,18 @@ def test_disk_is_not_erased_after_somebody_has_started_k3s_again(operator_of):
         assert "somebody has started K3s" in refusal.error["what"]
         assert operator.follow(refusal, "rollback") == ""
         assert operator.served_by() == {"source"}
+
+
+def test_disk_is_not_erased_after_the_exports_of_volumes_were_lost(operator_of):
+    with operator_of("evening") as operator:
+        operator.meets("lose_volumes")
+        refusal = operator.advance()
+        assert "no longer contains the last export of notes/notes and photos/photos" in refusal.out
+        assert operator.disk() == "kept"
+        assert refusal.error["fix"][-1].endswith(": migrate rollback all")
+        assert operator.migrate("rollback", "all").code == 0
+        assert operator.advance() is None
+        assert operator.served_by() == {"target"}
 
 
 def test_second_installation_has_the_corrected_values(operator_of):

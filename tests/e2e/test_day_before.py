@@ -86,6 +86,7 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
     printed = refusal(home, "advance app tunnel")
     assert re.search(r"pods-pass-pod-security.* violates PodSecurity .*spc_t", printed)
     run(*shlex.split(re.findall(r"kubectl .*?enforce=privileged", printed)[0]), env=home.environment)
+    home.use_printed_roles(sides=["source"])
     home.do("advance app tunnel")
 
     shutil.rmtree(repositories / "meter")  # the node still has the image, and the app runs

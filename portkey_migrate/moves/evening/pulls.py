@@ -115,7 +115,7 @@ def images_to_pull(context: Context, member: Member) -> dict[str, str]:
 
 def _tags_in_use(context: Context) -> dict[str, str]:
     """The digests of the images that Pods take from their node. A pull of such a tag could give them a newer build at their next start."""
-    digests = {}
+    digests: dict[str, str] = {}
     for pod in context.list("source", "Pod"):
         kept = {container["image"] for container in containers_of(pod["spec"]) if container.get("imagePullPolicy") != "Always"}
         digests |= {image: found for image, found in digests_of([pod]).items() if image in kept}

@@ -90,8 +90,8 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
     home.do("advance app tunnel")
 
     shutil.rmtree(repositories / "meter")  # the node still has the image, and the app runs
-    printed = home.do("advance app meter", status=None).replace(" \\ ", " ")
-    assert re.search(r"Talos could not pull an image of Deployment meter.* not found", printed)
+    printed = refusal(home, "advance app meter")
+    assert re.search(r"registries-have-the-images: Talos could not pull an image of Deployment meter.* not found", printed)
     push_as_printed(home, printed.replace("REGISTRY/meter:1", "REGISTRY/meter:2"))
     k3s.kubectl("set", "image", "--namespace=meter", "deployment/meter", f"web={REGISTRY}/meter:2")
     k3s.kubectl("rollout", "status", "--namespace=meter", "deployment/meter")

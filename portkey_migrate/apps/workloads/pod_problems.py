@@ -27,6 +27,8 @@ EVENTS_EVERY = 10.0  # seconds between two requests for events
 _MAX_TEXT = 400  # characters of a text from the cluster
 #: The kubelet names the whole command before the reason for a failed mount. It is long, and its options can have a password.
 _MOUNT_COMMAND = re.compile(r" Mounting command: .*? Output: ")
+#: Each layer of a failed pull names the image again. With a digest, no room would be left for the reason.
+_REPEATED_IMAGE = re.compile(r'Back-off pulling image "[^"]*": (?=ErrImagePull)|failed to pull and unpack image "[^"]*": (?=failed to resolve)')
 _STARTING = frozenset({"ContainerCreating", "PodInitializing"})
 #: Reasons of a waiting container that no further attempt of the kubelet changes.
 _FINAL = frozenset({"ErrImageNeverPull", "InvalidImageName"})
@@ -205,4 +207,5 @@ def _when(event: Mapping[str, Any]) -> str:
 
 def _text(reason: Any, message: Any) -> str:
     parts = [" ".join(str(part).split()) for part in (reason, message) if part]
-    return visible(_MOUNT_COMMAND.sub(": ", ": ".join(parts)))[:_MAX_TEXT]
+    text = _MOUNT_COMMAND.sub(": ", ": ".join(parts))
+    return visible(_REPEATED_IMAGE.sub("", text))[:_MAX_TEXT]

@@ -20,15 +20,16 @@ from portkey_migrate.apps.workloads.placeholders import (
     problem_of,
     waiting,
 )
+from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.items import Item
+from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member
-from portkey_migrate.core.model.results import CheckResult, ok, skip
+from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.moves.evening.image_sources import is_from_disk, lost_image, save_image, specs_of
+from portkey_migrate.moves.evening.image_sources import IMAGES, is_from_disk, lost_image, save_image, specs_of
 
 _OF_THE_POD = ("nodeName", "nodeSelector", "tolerations", "serviceAccountName", "imagePullSecrets")
 #: Each profile of Pod Security allows such a container.
@@ -42,14 +43,9 @@ _RESTRICTED = {
 
 
 class AskRegistries(MakePlaceholder):
-    """Creates a placeholder that always pulls, and waits for its images. It has no volume, port or device, so it fits beside the app."""
+    """Creates a placeholder that always pulls. It has no volume, port or device, so it fits beside the app."""
 
     kind = "ask-registries"
-    timeout = 2 * LONGEST_PULL
-
-    @property
-    def batch(self) -> str:
-        return self.kind
 
     def _member(self, context: Context) -> Member:
         place = (self.workload, self.namespace, self.member)
@@ -62,7 +58,7 @@ class AskRegistries(MakePlaceholder):
         if not images:
             return
         spec = {field: value for field, value in specs_of(context, member)[0].items() if field in _OF_THE_POD}
-        spec |= {"terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(self.timeout)}
+        spec |= {"terminationGracePeriodSeconds": 0, "activeDeadlineSeconds": int(2 * LONGEST_PULL)}
         if nodes := nodes_of(context.pods(member.ref("source"))):
             spec["nodeName"] = nodes[0]  # it has the layers already
         for resources in ({}, dict.fromkeys(("requests", "limits"), OF_A_HELPER["requests"])):
@@ -71,19 +67,22 @@ class AskRegistries(MakePlaceholder):
             yield {LABEL_FIELD: label_of(self.workload, self.member), **placed({**spec, "containers": containers}, {})}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        if change.before is not None and change.after is None:
-            return super().verify(change, context)
+        """`answer` says why no placeholder was created."""
+        return ok() if change.is_noop else super().verify(change, context)
+
+    def answer(self, context: Context) -> CheckResult:
+        ref = self.ref(context)
         name = f"{self.workload} {self.member}"
-        pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == change.ref.name), None)
+        pod = next((pod for pod in context.list(self.side, "Pod", self.namespace) if pod["metadata"]["name"] == ref.name), None)
         if pod is None and not images_to_pull(context, self._member(context)):
             return skip(f"{name} has no image from a registry")
         if pod is None:
             return self._not_asked(self._admitted_pod(context)[1] or "its placeholder was deleted", context)
         if has_its_images(pod):
             return ok(f"the registries have the images of {name}")
-        problem = problem_of(pod, change.ref, context)
+        problem = problem_of(pod, ref, context)
         if not problem or context.seconds_since(f"problem of {pod['metadata']['uid']}") < LASTING:
-            return waiting(change.ref, problem or f"K3s asks the registries for the images of {name}")
+            return waiting(ref, problem or f"K3s asks the registries for the images of {name}")
         return self._failed_pull(pod, problem, context) if "Image" in problem else self._not_asked(problem, context)
 
     def _not_asked(self, why: str, context: Context) -> CheckResult:
@@ -99,6 +98,21 @@ class AskRegistries(MakePlaceholder):
                 fix += save_image(context, member, own_names.get(container["image"], container["image"]))
         what = f"Talos could not pull an image of {self.workload} {self.member}, because K3s cannot: {problem}"
         return lost_image(context, what, fix, is_certain=pins_images(inventory_of(context)))
+
+
+@check(
+    real_case="test_day_before.py::test_each_refusal_ends_with_its_remedy",
+    when="moving",
+    reads=("source",),
+    timeout=LONGEST_PULL,
+    losses=(IMAGES,),
+    sources="facts/kubernetes#placeholders",
+)
+def registries_have_the_images(context: Context) -> CheckResult:
+    """If everything moves at once: a kubelet of K3s gets each image of the app from its registry."""
+    results = [step.answer(context) for step in ask_registries(inventory_of(context))]
+    pending = [result for result in results if result.verdict == "not-yet"]
+    return pending[0] if pending else worst_of(results, skip("the app has no Pod"))
 
 
 def images_to_pull(context: Context, member: Member) -> dict[str, str]:
@@ -130,4 +144,5 @@ def ask_registries(inventory: AppInventory) -> list[AskRegistries]:
 
 def try_pulls(inventory: AppInventory) -> list[Item]:
     asking = ask_registries(inventory)
-    return [*asking, *(EndPlaceholder(step.side, step.turn, step.workload, step.namespace, step.member, step.replica) for step in asking)]
+    ends = [EndPlaceholder(step.side, step.turn, step.workload, step.namespace, step.member, step.replica) for step in asking]
+    return [*asking, Check("registries-have-the-images"), *ends] if asking else []

@@ -77,7 +77,7 @@ def assert_that_a_broken_app_stops_the_evening(home):
     assert "trial: accept-failure" in refusal
 
     home.edit("apps.yaml", {"apps": {"ntfy": {"trial": "accept-failure"}}})
-    assert "Trial on K3s passed: diary. Trial on K3s failed, which the plan accepts: ntfy." in decline_the_evening(home)
+    assert "Trial on K3s passed: diary. - Trial on K3s failed, which the plan accepts: ntfy." in decline_the_evening(home)
 
     home.edit("apps.yaml", {"apps": {"ntfy": {"trial": "run"}}})
     shift_schema_version(home, -100)
@@ -98,12 +98,12 @@ def test_apps_are_tried_beside_their_live_originals(home, machine, small_disk):
         apps = RealApps(home, ["ntfy"], stack)
         home.write_plan("--strategy all-at-once")
         home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{REST_SERVER}/home"}})
-        home.edit("apps.yaml", {"defaults": {"trial": "run"}})
         home.do("advance")
         day_before = decline_the_evening(home)
         assert "No app was tried." in day_before
         assert "migrate try app" in day_before
         before = leftovers(home)
+        home.use_printed_roles()
 
         assert "K3s does not enforce the NetworkPolicy" in home.do("try app diary --copy-up-to 0", status=3)
         stack.callback(RulesOfK3s.enforce(home.source).stop)
@@ -116,7 +116,7 @@ def test_apps_are_tried_beside_their_live_originals(home, machine, small_disk):
 
         home.kill_after("try app diary -y", "trial-pod")
         home.kill_after("try app ntfy -y", "trial-restore")
-        assert "Trial on K3s passed: ntfy. Trial on K3s inconclusive: diary." in home.do("advance task begin-downtime")
+        assert "Trial on K3s passed: ntfy. - Trial on K3s inconclusive: diary." in home.do("advance task begin-downtime")
         wait_for("the end of the throwaway volumes", lambda: leftovers(home) == before)
         assert "the downtime of all apps has begun" in home.do("try app ntfy", status=3)
 

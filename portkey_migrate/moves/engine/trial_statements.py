@@ -53,8 +53,10 @@ def _about_all_apps(subjects: Subjects) -> list[str]:
 def _outcome(app: App, trial: RecordedTrial | None) -> str:
     if trial is None or trial.last_verdict is None:
         return "Not tried"
-    is_accepted = trial.failure is not None and app.trial == ACCEPT_FAILURE
-    return f"Trial on K3s {trial.last_verdict.result.outcome}{', which the plan accepts' if is_accepted else ''}"
+    result = trial.last_verdict.result
+    if result.outcome == FAILED and app.trial == ACCEPT_FAILURE:
+        return "Trial on K3s failed, which the plan accepts"
+    return f"Trial on K3s {result.outcome}{', without some data or devices' if result.lacked_mounts else ''}"
 
 
 def for_the_preview(subjects: Subjects, subject: Subject) -> str:

@@ -66,8 +66,9 @@ class Permission(NamedTuple):
 _REFRESHED = ("Secret", "Deployment", "NetworkPolicy")
 FOR_REFRESH = [Permission("patch", side, kind, without_it="`migrate refresh` is refused") for side in SIDES for kind in _REFRESHED]
 _OF_A_COPY = ("Pod", "ConfigMap", "Secret")
+_NO_TRIAL = "`migrate try` is refused"
 FOR_TRIAL = [
-    Permission(verb, side, kind, subresource=subresource, without_it="`migrate try` is refused")
+    Permission(verb, side, kind, subresource=subresource, without_it=_NO_TRIAL)
     for side, verbs, kinds, subresource in (
         ("target", ("get", "create", "delete"), (*_OF_A_COPY, "Namespace", "Service", "PersistentVolumeClaim"), ""),
         ("target", ("create", "list"), ("NetworkPolicy",), ""),
@@ -81,7 +82,10 @@ FOR_TRIAL = [
     for verb in verbs
     for kind in kinds
 ]
-FOR_TRIAL_ON_K3S = [permission._replace(side="source") for permission in FOR_TRIAL if permission.side == "target"]
+FOR_TRIAL_ON_K3S = [
+    *(permission._replace(side="source") for permission in FOR_TRIAL if permission.side == "target"),
+    *(Permission("get", "source", kind, without_it=_NO_TRIAL) for kind in ("NetworkPolicy", "PersistentVolume", *OWNERS)),
+]
 
 
 def permissions_of(context: Context) -> list[Permission]:

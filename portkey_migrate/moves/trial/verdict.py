@@ -110,7 +110,10 @@ class Sighting:
 def verdict(seen: Sighting, patience: float) -> TrialResult | None:
     """None: the app may still be starting. `patience`: the seconds that a move gives it."""
     result = _result(seen, patience)
-    return replace(result, findings=(*result.findings, _WITHOUT_TALOS)) if result is not None and seen.is_on_k3s else result
+    if result is None:
+        return None
+    findings = (*result.findings, _WITHOUT_TALOS) if seen.is_on_k3s else result.findings
+    return replace(result, findings=findings, lacked_mounts=bool(seen.empty) or seen.lacks_mounts)
 
 
 def _result(seen: Sighting, patience: float) -> TrialResult | None:

@@ -84,6 +84,11 @@ def test_rejected_call_can_explain_a_failure(was_rejected, outcome):
     assert "Talos itself was not tried" in result.findings[-1]
 
 
+def test_result_remembers_that_an_app_passed_without_its_data():
+    result = verdict(Sighting(20, 20, empty=["Claim data was empty"], is_on_k3s=True), 300)
+    assert (result.outcome, result.lacked_mounts) == ("passed", True)
+
+
 @pytest.mark.parametrize(("disk", "memory", "shortage"), [(11, 6, ""), (9, 6, "less than 10% of a disk"), (11, 4, "less than 5% of its memory")])
 def test_probe_names_what_the_live_apps_would_lack(monkeypatch, tmp_path, disk, memory, shortage):
     (tmp_path / "meminfo").write_text(f"MemTotal: 100 kB\nMemAvailable: {memory} kB\n")

@@ -115,7 +115,7 @@ def _name_of_the_exports(context: Context, repository: str, app: str) -> Iterato
 def _lost_names(context: Context, uses: dict[str, str], app: str) -> CheckResult:
     names = [f"{host} ({use})" for host, use in uses.items()]
     what = f"this computer needs {listed(names, len(names))} while {app} is down, and has no other DNS server for that"
-    fix = [Fix("give this computer one, such as your router, or add to its /etc/hosts until the apps run on Talos:")]
+    fix = [Fix("give this computer a second DNS server, or add to its /etc/hosts until the apps run on Talos:")]
     fix += [FileEdit(to_copy=f"{_address_of(context, host) or 'ADDRESS'} {host}") for host in uses]
     return known_loss(context, "own-connection", what, fix, subject=f"app/{app}")
 

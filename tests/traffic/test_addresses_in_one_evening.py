@@ -19,7 +19,7 @@ from portkey_migrate.traffic.addresses.steps import without_source
 from portkey_migrate.traffic.home_dns import dns_servers, names_outlast_k3s
 from portkey_migrate.traffic.routes import routes_are_served
 from tests.support.homes import answer, context_of, load, write
-from tests.support.manifests import manifest, service, website, workload
+from tests.support.manifests import ingress, manifest, service, website, workload
 from tests.support.one_machine import MACHINE, home_with, ingress_at
 from tests.support.two_clusters import balanced
 
@@ -166,3 +166,12 @@ def test_plain_plan_for_one_machine_names_the_other_strategy_and_the_external_ip
     home = home_with(*resolver(MACHINE), all_at_once=False)
     assert "migrate init --strategy all-at-once" in _warnings(home)[-1]
     assert any(f"ends with K3s: resolver ({MACHINE})" in text for text in files(home).values())
+
+
+@pytest.mark.parametrize(("guarded", "order"), [("resolver", ("sso", "resolver", "notes")), ("notes", ("resolver", "sso", "notes"))])
+@pytest.mark.parametrize("url", ["http://sso.sso.svc.cluster.local:9091/verify", "https://sso.example/verify"])
+def test_login_server_starts_before_the_routes_that_ask_it(planned, guarded, order, url):
+    middleware = manifest("Middleware/sso/login", {"forwardAuth": {"address": url}})
+    route = ingress(guarded, "admin", guarded, annotations={"traefik.ingress.kubernetes.io/router.middlewares": "sso-login@kubernetescrd"})
+    plan = planned(*resolver(MACHINE), *website("sso", "sso"), middleware, route).plan
+    assert_order(plan, *(f"app/{app} protected" for app in order))

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from portkey_migrate.commands.inspection import gitops, installs
+from portkey_migrate.commands.inspection import first_apps, gitops, installs
 from portkey_migrate.commands.inspection.addresses import kept, serves_at_nodes
 from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.home import Home, gives_addresses
@@ -17,7 +17,6 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
-from portkey_migrate.traffic.home_dns import dns_servers
 
 #: The task that waits for the operator's Talos cluster.
 TALOS_RUNS = "talos-runs"
@@ -60,7 +59,8 @@ def phases(home: Home) -> list[Phase]:
 
 def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> list[Phase]:
     """Everything stops, all machines are converted, and everything starts again. An app waits for its files, and GitOps for the apps."""
-    for_dns = _for_dns(home)
+    for_dns = first_apps.for_dns(home)
+    for_logins = [app for app in first_apps.for_logins(home) if app not in for_dns]
     others = [app for app in apps if app not in for_dns]
     names = [Item({"task": "names-lead-to-talos"})] if any(app.hosts for app in home.apps) else []
     keeps_records = bool(home.addresses("source")) and kept(home).issuperset(home.addresses("source"))
@@ -83,7 +83,8 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
         *(Item({"app": app, "to": "protected"}, "DNS starts first") for app in for_dns),
         *installs.tasks_after_dns(home),
         *([] if keeps_records else names),
-        *each("protected", others),
+        *(Item({"app": app, "to": "protected"}, "the routes of other apps need it") for app in for_logins),
+        *each("protected", [app for app in others if app not in for_logins]),
         *(names if keeps_records else []),  # nobody has to wait for its question
         *each(""),
         *gitops.tasks_after_apps(home),
@@ -95,21 +96,6 @@ def _all_at_once(home: Home, machines: Sequence[str], apps: Sequence[str]) -> li
             "The files of the apps are exported before, while they run. From begin-downtime on, all apps are down until they start on Talos.",
         ),
     ]  # fmt: skip
-
-
-def _for_dns(home: Home) -> list[str]:
-    """The apps that serve DNS to the home, after those that they call, such as an upstream resolver or a database."""
-    calls = {app.name: app.calls for app in home.apps}
-    seen: set[str] = set()
-
-    def with_called(names: Iterable[str]) -> Iterator[str]:
-        for name in names:
-            if name not in seen:
-                seen.add(name)
-                yield from with_called(calls[name])
-                yield name
-
-    return list(with_called(dns_servers(home.assignment)))
 
 
 def _preparation(home: Home) -> Iterator[Row]:

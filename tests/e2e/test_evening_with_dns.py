@@ -7,18 +7,20 @@ from contextlib import ExitStack
 import pytest
 import requests
 
-from portkey_migrate.systems.local.home_network import RealHomeNetwork
 from tests.e2e import programs
 from tests.e2e.apps.home import Home as Apps
 from tests.e2e.home import Home
-from tests.e2e.site import hardware, registry
+from tests.e2e.site import hardware
 from tests.e2e.site.network import COMPUTER
+from tests.e2e.site.talos_root import VERSION
 from tests.e2e.site.waiting import wait_for
 
 pytestmark = pytest.mark.real_apps
 
 #: A name server that only forwards to the DNS server of the home, as many routers do.
 FORWARDER = "192.168.1.2"
+#: The plan begins with another one, which does not exist.
+INSTALLER = f"factory.talos.dev/metal-installer/{'1' * 64}:{VERSION}"
 NAS = "nas.home.arpa"
 #: Only dnsmasq knows this name.
 OWN_NAME = "tracker.ads.example"
@@ -79,8 +81,6 @@ def test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_l
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "direct", "namespace": "ntfy"}, "spec": spec}
     home.source.kubectl("create", "--filename=-", stdin=json.dumps(service))
     depend_on_dnsmasq(home, machine.address, stack)
-    talos = home.talos[machine.name]
-    talos.finds_installer = lambda: RealHomeNetwork().query(name_server_of(talos), 53, registry.NAME, 10).has_address
 
     home.write_plan("--strategy all-at-once")
     home.edit("migration.yaml", {"target": {"machines": {"nameserver": FORWARDER}}})
@@ -88,15 +88,18 @@ def test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_l
     home.do("advance")
     for client in apps.clients.values():
         client.is_busy = True
-    failure = home.do("advance", status=7)
-    assert "maintenance again" in failure
-    assert (machine.var / "lib/rancher").exists()
+    assert "machine-reaches-what-talos-needs" in home.do("advance", status=3)  # the forwarder has failed with dnsmasq
     question = home.question_with("All apps stop now")
     assert f"The move asks {FORWARDER}, which must not forward to dnsmasq" in question
     assert "No DNS record of a route has to change" in question
-
     home.edit("migration.yaml", {"target": {"machines": {"nameserver": COMPUTER}}})
-    assert f"with the name server {COMPUTER}" in home.do("advance")
+
+    talos = home.talos[machine.name]
+    talos.finds_installer = lambda: talos.documents()[0]["machine"]["install"]["image"] == INSTALLER
+    assert "maintenance again" in home.do("advance", status=7)
+    assert (machine.var / "lib/rancher").exists()
+    home.edit("migration.yaml", {"target": {"machines": {"installer": INSTALLER}}})
+    assert "gets its configuration again" in home.do("advance")
     home.do("advance")
     wait_for("the end of the soak, and of the plan", lambda: home.phases_are_closed() or not home.migrate("advance"))
     home.do("finish")

@@ -188,16 +188,18 @@ class Advance(_Forward):
             asked += [item for item in rollback[self.life.rollback_state] if isinstance(item, items.Question)]
         refuse_without_operator(self.subjects, self.subject, self.goal, asked)
 
-    def record(self) -> None:
-        self._begin()
+    def _reason(self) -> dict[str, int | str]:
+        """Further arguments of `Journal.begin`. The next state needs none."""
+        return {}
 
-    def _begin(self, **reason: int | str) -> None:
-        """`reason`: further arguments of `Journal.begin`."""
+    def record(self) -> None:
         subject, method, inventory = self.subject, self.method, self.context.subject_inventory
         part = with_stand_ins(self._recipe[self.dest], self.context)
         rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(part), part, strict=True)]
         recipe = self.subjects.next_rollback_recipe(subject, inventory).data()
-        self.transition = self.execution.begin(subject, method, inventory, reaches=self.dest, direction="forward", rows=rows, recipe=recipe, **reason)
+        self.transition = self.execution.begin(
+            subject, method, inventory, reaches=self.dest, direction="forward", rows=rows, recipe=recipe, **self._reason()
+        )
         switches = any(map(is_switchover, rows)) and subject.method != ADOPTED  # the users of an adopted app are on Talos already
         self.execution.say_begin(self.transition, switchover=switches and self.subjects.announces_switchover(subject))
 

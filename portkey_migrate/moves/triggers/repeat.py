@@ -23,6 +23,9 @@ class Repeat(Advance):
     def _recipe(self) -> Recipe:
         return {self.dest: self.items}
 
+    def _reason(self) -> dict[str, int | str]:
+        return {"of": self.subjects.journal.transitions(self.subject.id)[-1].id, "why": self.why}
+
     def record(self) -> None:
         self.execution.say({"event": "note", "text": f"{self.why}."})
-        self._begin(of=self.subjects.journal.transitions(self.subject.id)[-1].id, why=self.why)
+        super().record()

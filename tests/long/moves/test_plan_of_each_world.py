@@ -58,7 +58,8 @@ def failed_previews(operator):
     failed = {}
     for verb, subject in product(("plan", "preflight"), ("", *plan.subjects())):
         result = operator.run_command(verb, *subject.replace("/", " ").split())
-        if result.code not in (0, 3):
+        is_forbidden = result.code == 10 and "403 Forbidden" in result.err  # some worlds have only the role for the shipped plan
+        if result.code not in (0, 3) and not is_forbidden:
             failed[f"{verb} {subject}"] = (result.code, result.err)
     return failed
 

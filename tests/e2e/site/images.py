@@ -179,7 +179,8 @@ def _coredns_image(name):
     """CoreDNS 1.8 does not know the option `disable` of its cache, which Talos writes, so it runs there without a cache."""
     layer = Layer()
     layer.copy(programs.find(name), to=f"usr/bin/{name}")
-    script = 'sed "/cache 30 {/,/}/d" "$2" >/dev/shm/Corefile && exec coredns -conf /dev/shm/Corefile'
+    copy = 'sed "/cache 30 {/,/}/d" "$2" >/dev/shm/new && mv /dev/shm/new /dev/shm/Corefile'
+    script = f"{copy}; while sleep 5; do {copy}; done & exec coredns -conf /dev/shm/Corefile"  # it reloads a changed file
     return manifest([busybox(), layer.store()], Entrypoint=["sh", "-c", script, name])
 
 

@@ -1,5 +1,6 @@
 """One machine with the DNS server of its home, ntfy and Mosquitto moves to real Talos in one evening, although its first installation fails."""
 
+import gc
 import json
 import socket
 from contextlib import ExitStack
@@ -15,7 +16,8 @@ from tests.e2e.site.network import COMPUTER
 from tests.e2e.site.talos_root import VERSION
 from tests.e2e.site.waiting import wait_for
 
-pytestmark = pytest.mark.real_apps
+# paho does not close the socket of a WebSocket that the ingress refuses, as it does in the downtime.
+pytestmark = [pytest.mark.real_apps, pytest.mark.filterwarnings("ignore:unclosed <socket.socket:ResourceWarning")]
 
 #: A name server that only forwards to the DNS server of the home, as many routers do.
 FORWARDER = "192.168.1.2"
@@ -30,6 +32,7 @@ OWN_NAME = "tracker.ads.example"
 def stack():
     with ExitStack() as stack:
         yield stack
+    gc.collect()  # while the filter for warnings holds
 
 
 @pytest.fixture

@@ -54,7 +54,7 @@ def _warning_about_key(context: Context) -> CheckResult | None:
     if key["copied"] or not key["exists"]:
         return None
     fix = Fix(to_copy=private_copy_command(key["file"], key["copy"] or "FOLDER/restic-password"))
-    return warn(f"{key['file']} is the only copy of the password of the exports", fix, cluster="source")
+    return warn(f"{key['file']} is the only file with the password of the exports, so copy it to another computer", fix, cluster="source")
 
 
 @check(scenario="export-missing", reads=("source",), sources="facts/restic#repositories")

@@ -16,6 +16,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.results import PROGRESS, CheckResult, block, not_yet, ok
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
+from portkey_migrate.core.text import count
 from portkey_migrate.data.exports.repository import BACKUP, EXPORTS, FIRST, HELPERS, LAST, OBJECTS, RESTORE, TRIAL, Job, exports_of
 
 _PAUSE, _LONGEST_PAUSE = 2.0, 10.0  # seconds between two looks at the progress
@@ -96,7 +97,7 @@ class BackUpVolume(_Job):
         if line.get("message_type") != "summary" or not line.get("snapshot_id"):
             return block("restic has ended without a snapshot")
         files, size = int(line["total_files_processed"]), int(line["total_bytes_processed"])
-        return ok(f"{files} files, {mebibytes(size)}", snapshot=line["snapshot_id"], files=files, bytes=size)
+        return ok(f"{count(files, 'file')}, {mebibytes(size)}", snapshot=line["snapshot_id"], files=files, bytes=size)
 
 
 def snapshot_of(context: Context, job: Job) -> str:

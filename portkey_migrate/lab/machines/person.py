@@ -86,6 +86,8 @@ def mend(world: Simulation, advice: str) -> None:
         machines.power_on(name)
     for name in _SCREEN.findall(advice):
         machine = machines.machines[name]
+        if machines.system_of(machine).has_ssh:  # a VM that was rolled back runs K3s again
+            continue
         machines.power_off(name, clean=False)
         machine.boots_next = "" if any(disk.system for disk in machine.disks.values()) else ISO
         machines.power_on(name)

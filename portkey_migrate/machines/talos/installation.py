@@ -22,7 +22,7 @@ from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
@@ -92,7 +92,10 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
     except Blocked as error:
         yield block(error.what, error.advice)
     else:
-        yield ok(f"Talos will erase {' or '.join(map(str, disks))} of {node.name}")
+        erased = f"Talos will erase {' or '.join(map(str, disks))} of {node.name}"
+        is_for_the_evening = context.node is None and any(disk.has_k3s for disk in disks)  # a conversion has a question of its own
+        statement = f"{erased}, and then there is no way back. To keep K3s, set `install-disk` in the plan to another disk."
+        yield ok(erased, **({FOR_THE_QUESTION: statement} if is_for_the_evening else {}))
 
 
 @check(

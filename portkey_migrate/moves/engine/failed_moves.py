@@ -20,6 +20,7 @@ from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.machines.talos.steps import BOOTSTRAP
 from portkey_migrate.moves.engine.subjects import Subjects
+from portkey_migrate.moves.recipes.all_at_once import BEGIN
 from portkey_migrate.moves.rollback.copies_back import cannot_keep, copy_back, may_keep_in_volume, replication_back
 from portkey_migrate.moves.rollback.k3s_disks import final_step, k3s_disk_of
 from portkey_migrate.moves.rollback.rows import place_of_data
@@ -34,13 +35,16 @@ def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -
         error.safe = safe
         return error
     if isinstance(error, NotVerified) and error.declined and error.result is not None:
+        if subject.method == BEGIN.name:  # by itself, that task would stop no app
+            safe = "All apps still run, and their exports are kept."
+            again = "migrate advance"
         return Refused(f"{subject.id}: {error.result.message}", safe=safe, hint=again)
     why = (error.result.fix if error.result is not None else "") or error.why or " | ".join(map(str, error.hints))
     hints = [Hint(f"migrate preflight {arguments(subject.id)}")]
     if subject.method == GIT_TAKES_OVER:  # its checks need its steps, so `preflight` runs none of them
         first = [Hint("migrate git")] if error.result is not None and any(isinstance(fix, CommitOfTalosFolder) for fix in error.result.fixes) else []
         hints = [*first, Hint(again, "after that fix")]
-    elif subject.state == "installed" or subject.method == BOOTSTRAP:  # they wait for machines, which `preflight` does not
+    elif subject.kind == "node" or subject.method == BOOTSTRAP:  # they wait for machines, which `preflight` does not
         hints = [Hint("migrate advance", "after that fix")]
     return Blocked(error.what, why=why, safe=safe, hint=hints, check=error.check or error.step, result=error.result)
 

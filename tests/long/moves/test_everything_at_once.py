@@ -143,6 +143,20 @@ def test_no_app_stops_before_the_operator_has_agreed(tmp_path: Path) -> None:
             run("rollback", "app", "blog")
 
 
+def test_question_names_the_erased_disk_and_a_no_keeps_the_exports(tmp_path, monkeypatch):
+    def decline_the_evening(_prompter, question, _name):
+        (tmp_path / "question").write_text(question)  # commands are forked from this process
+        return "All apps stop now" not in question
+
+    monkeypatch.setattr(Prompter, "confirm_typed", decline_the_evening)
+    with lab_operator(tmp_path, "solo", shutil.copytree(SOLO, tmp_path / "home")) as operator:
+        assert operator.run_command("advance").code == 0
+        refusal = operator.run_command("advance", "-o", "json").error
+        assert (refusal["safe"], refusal["next"]) == ("All apps still run, and their exports are kept.", ["migrate advance"])
+        assert "of solo, and then there is no way back" in (tmp_path / "question").read_text()
+        assert operator.states()["app/notes"] == "prepared"
+
+
 def test_status_says_what_is_down_and_how_to_go_back(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     rehearse("node/solo", seed=5, world="solo", home=SOLO, scenario="export-missing", folder=tmp_path)
     capsys.readouterr()

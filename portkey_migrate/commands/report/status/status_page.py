@@ -241,9 +241,14 @@ def _headline(
     return " ".join(part for part in (*first.values(), moving, f"Apps: {counts}." if counts else "", _last_check(known, *when)) if part)
 
 
+def _checks_data(row: Any) -> bool:
+    """The comparison of an export has no recorded effect."""
+    return serving.effect(row).startswith(_OF_THE_DATA) or row.name.startswith("try-restore-")
+
+
 def _last_check(known: Mapping[str, _MovesOfSubject], now: datetime, tz: tzinfo | None) -> str:
     pasts = [one.past for one in known.values() if one.past is not None]
-    rows = [row for past in pasts for row in past.rows if serving.effect(row).startswith(_OF_THE_DATA) and not serving.is_restored(row)]
+    rows = [row for past in pasts for row in past.rows if _checks_data(row) and not serving.is_restored(row)]
     times = [row.done_at for row in rows if row.done_at is not None]
     times += [
         record.at for past in pasts for record in past.check_records if serving.effect(record).startswith(_OF_THE_DATA) and record.result.passes

@@ -206,7 +206,7 @@ def _warnings(home: Home) -> list[str]:
     found = [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
     if home.target is None and not home.converts_machines:
         found.append(
-            "This plan needs a second machine for Talos. To convert your only one in an evening, delete phases/, talos/ and git/, "
+            "This plan needs a second machine for Talos. To convert your only one in an evening, delete the folders that were just written, "
             "and run `migrate init --strategy all-at-once`."
         )
     return found

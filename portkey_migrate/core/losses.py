@@ -10,10 +10,11 @@ from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, CheckResult, ok, warn
 
 
-def known_loss(context: Context, name: str, what: str, fix: Fixes = "", *, subject: str = "", **values: Any) -> CheckResult:
+def known_loss(context: Context, name: str, what: str, fix: Fixes = "", *, subject: str = "", edition: int = 1, **values: Any) -> CheckResult:
     """Blocks until the plan accepts the loss. `name`: one of `LOSSES`. `fix`: how the operator avoids it. `worst_of` joins several results.
 
-    It only warns in a rollback, in a downtime, and for a plan without `accept-losses`. The question before the downtime repeats it in each case.
+    It only warns in a rollback, in a downtime, and for a plan without `accept-losses` or from before `edition`.
+    The question before the downtime repeats it in each case.
     """
     loss = Loss(subject or context.subject, name)
     accepted = context.plan.accepted_losses
@@ -21,7 +22,7 @@ def known_loss(context: Context, name: str, what: str, fix: Fixes = "", *, subje
     if loss in (accepted or ()):
         return ok(f"accepted by the plan: {what}", **values)
     result = warn(what, fix, **values)
-    if accepted is None or context.rolling_back or _has_stopped(context, loss.subject):
+    if not context.plan.is_blocked_by(edition) or context.rolling_back or _has_stopped(context, loss.subject):
         return result
     advice = FileEdit(f"{'or ' if result.fixes else ''}accept this loss with a line below `accept-losses:` in phases/migration.yaml:")
     return result.changed(verdict="block", fix=[*result.fixes, advice, FileEdit(to_copy=f"- {loss}")])

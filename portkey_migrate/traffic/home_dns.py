@@ -22,6 +22,7 @@ from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, skip
 from portkey_migrate.core.model.tasks import Words
 from portkey_migrate.core.ports import HomeNetwork
@@ -100,7 +101,7 @@ def _custom_dns(context: Context, assignment: Assignment) -> Iterator[CheckResul
             FileEdit(to_copy=f"  copies: [{CUSTOM_DNS}]"),
         ]
         what = "no task copies coredns-custom, so Pods on Talos do not resolve its names"
-        yield known_loss(context, "custom-dns", what, fix, subject=subject_of_the_platform(context.plan))
+        yield known_loss(context, "custom-dns", what, fix, subject=subject_of_the_platform(context.plan), edition=EDITION_2)
 
 
 def _name_of_the_exports(context: Context, repository: str, app: str) -> Iterator[CheckResult]:
@@ -109,7 +110,7 @@ def _name_of_the_exports(context: Context, repository: str, app: str) -> Iterato
     if _needs_dns(host):
         what = f"the exports are on {host}, which may have no address while {app} is down"
         fix = FileEdit(f"in `exports` of phases/migration.yaml, replace {host} with {_address_of(context, host) or 'its address'}")
-        yield known_loss(context, "own-connection", what, fix, subject=f"app/{app}")
+        yield known_loss(context, "own-connection", what, fix, subject=f"app/{app}", edition=EDITION_2)
 
 
 def _lost_names(context: Context, uses: dict[str, str], app: str) -> CheckResult:
@@ -117,7 +118,7 @@ def _lost_names(context: Context, uses: dict[str, str], app: str) -> CheckResult
     what = f"this computer needs {listed(names, len(names))} while {app} is down, and has no other DNS server for that"
     fix = [Fix("give this computer a second DNS server, or add to its /etc/hosts until the apps run on Talos:")]
     fix += [FileEdit(to_copy=f"{_address_of(context, host) or 'ADDRESS'} {host}") for host in uses]
-    return known_loss(context, "own-connection", what, fix, subject=f"app/{app}")
+    return known_loss(context, "own-connection", what, fix, subject=f"app/{app}", edition=EDITION_2)
 
 
 def _address_of(context: Context, host: str) -> str:

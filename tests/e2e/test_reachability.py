@@ -134,6 +134,9 @@ def test_machine_without_a_time_server_is_refused(conversion, guest):
     assert conversion(closed, accepted_losses=None).check(CHECK).verdict == "warn"
     assert conversion(closed + refusal.fix.replace("ADDRESS", guest.address), accepted_losses=None).check(CHECK).verdict == "block"
     assert conversion(closed + refusal.fix.replace("ADDRESS", COMPUTER)).check(CHECK).verdict == "ok"
+    unknown_name = conversion("{kind: TimeSyncConfig, ntp: {servers: [clock.home.arpa]}}").check(CHECK)
+    assert "has no address for clock.home.arpa" in message_of(unknown_name, "block")
+    assert "nameserver: ADDRESS" in unknown_name.fix
     assert "time server was not tried" in message_of(conversion(closed + "machine: {time: {disabled: true}}").check(CHECK), "ok")
 
 

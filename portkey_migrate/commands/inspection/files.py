@@ -27,6 +27,7 @@ from portkey_migrate.commands.inspection.products import LONGHORN, unusual_names
 from portkey_migrate.commands.inspection.running_versions import kubernetes_for_talos
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
+from portkey_migrate.core.model.losses import NEWEST_EDITION
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY
@@ -68,6 +69,7 @@ def migration(home: Home) -> str:
         place = decide("a restic repository on another computer, such as rest:http://192.168.1.5:8000/home")
         lines += ["all-at-once: # all apps are down until all machines run Talos", "  outage: 8h", f"  {entry('exports', place)}", ""]
     lines += connection_wait_lines(home)
+    lines.append(f"edition: {NEWEST_EDITION} # of the checks; later ones only warn of a loss")
     lines += ["accept-losses: # what may stop working with a move; `migrate preflight` prints the lines", ""]
     if kinds := proposed_kinds(key for app in home.assignment.apps.values() for key in (*app.owned, *app.shared)):
         lines += ["copy-kinds: # custom resources that move with their apps; remove a kind whose copy would act outside the cluster"]

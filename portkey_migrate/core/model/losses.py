@@ -23,6 +23,10 @@ LOSSES = {
     "custom-dns": "the names that `coredns-custom` gives to Pods",
     "tunnels": "a machine's tunnel, such as WireGuard or Tailscale",
 }
+#: The edition of the checks that try an evening, and the network of a machine. See `Plan.is_blocked_by`.
+EDITION_2 = 2
+#: What `migrate init` writes.
+NEWEST_EDITION = EDITION_2
 
 
 class Loss(NamedTuple):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.core.model.losses import Loss
+from portkey_migrate.core.model.losses import NEWEST_EDITION, Loss
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 from portkey_migrate.core.model.ways import DISK, VolumeSettings
@@ -263,6 +263,11 @@ class Plan:
     pod_files_left_behind: tuple[str, ...] = ()  # each as NAMESPACE/WORKLOAD:/PATH, without a slash at its end
     carried_components: tuple[str, ...] = ()
     accepted_losses: tuple[Loss, ...] | None = None  # None: the plan has no such key, as those of 0.2.0, so no loss blocks it
+    edition: int = NEWEST_EDITION
+
+    def is_blocked_by(self, edition: int) -> bool:
+        """Whether a check of this edition may block although the move would not fail. A plan that is older than the check gets a warning."""
+        return self.accepted_losses is not None and self.edition >= edition
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

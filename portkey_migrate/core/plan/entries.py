@@ -359,6 +359,7 @@ class MigrationFile(Entry):
     connection_wait: Annotated[Duration, AfterValidator(_connection_wait)] = Field(
         DEFAULT_WAIT, description="How long a new connection through a relay waits for an app that is down or busy: 1s to 10m. Default: 30s."
     )
+    edition: int = Field(1, ge=1, description="The edition of the checks for which the plan was written. Later checks only warn of a loss.")
     accept_losses: list[AcceptedLoss] | None = Field(
         None,
         description="What may stop working with a move. Any other known loss blocks it. Without this key, a loss is only named in the question.",

@@ -163,6 +163,7 @@ class _Loader:
             all_at_once=self.strategy,
             relay_image=migration.relay_image,
             connection_wait=migration.connection_wait,
+            edition=migration.edition,
             accepted_losses=tuple(map(Loss.parse, migration.accept_losses or ())) if "accept_losses" in migration.model_fields_set else None,
             carried_components=tuple(name for name, choice in migration.components.items() if choice == "carry"),
             copy_kinds=tuple(migration.copy_kinds),

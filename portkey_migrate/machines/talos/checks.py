@@ -198,7 +198,7 @@ def talos_runs_from_its_disk(context: Context) -> CheckResult:
     disk = talos_of(context).system_disk(address)
     if not disk:
         return not_yet(f"{name} still runs from the ISO", watch=MACHINES, waits_for="Talos to start from its disk", **values)
-    return ok(f"{name} runs Talos from {disk}", disk=disk, **values)
+    return ok(f"{name} runs Talos from its disk, which Talos calls {disk}", disk=disk, **values)
 
 
 @check(scenario="target-node-not-ready", reads=("target", "talos"), timeout=_INSTALL, sources="facts/talos#joining")

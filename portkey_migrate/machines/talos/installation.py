@@ -22,6 +22,7 @@ from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
+from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
@@ -128,7 +129,7 @@ def _wifi(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[
             yield block(f"{node.name} has its address on the Wi-Fi card {card.name}, and Talos has no Wi-Fi", fix)
         elif lost := [own for own in card.addresses if not network.with_prefix(wired, own.partition("/")[0])]:
             why = f"only the Wi-Fi card {card.name} connects {node.name} to the network of {', '.join(lost)}, and Talos has no Wi-Fi"
-            yield (warn if plan.accepted_losses is None else block)(why, "connect that network by cable, or disconnect the card if no app needs it")
+            yield (block if plan.is_blocked_by(EDITION_2) else warn)(why, "connect that network by cable, or disconnect the card if no app needs it")
 
 
 def _lost_links(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:

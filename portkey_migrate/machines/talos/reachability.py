@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
+from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, ok, warn
 from portkey_migrate.machines.talos.installation import NAME_A_TIME_SERVER, addresses_of_k3s, installer_hosts, of_each_machine
 from portkey_migrate.systems.k3s import probes
@@ -145,15 +146,19 @@ class _Machine:
             return
         is_chosen = sets_time(self._documents)
         stopped = addresses_of_k3s(self._context) if plan.all_at_once is not None else {self._address}
-        found = chain.from_iterable(self._addresses_of(servers))
+        found = [*chain.from_iterable(self._addresses_of(servers))]
         addresses = [address for address in dict.fromkeys(found) if address not in stopped and not address.startswith("127.")]
         if probes.with_the_time(self._read, addresses):
             yield ok("a time server answers")
             return
         # The ISO can learn of another server by DHCP, and `talos-gets-the-time` finds that out before the disk is erased.
-        is_certain = is_chosen or plan.accepted_losses is not None
+        is_certain = is_chosen or plan.is_blocked_by(EDITION_2)
         why = f"Talos would get no time from {', '.join(servers)} (UDP port 123), and would not start Kubernetes"
-        yield (block if is_certain else warn)(why, "correct the time servers in your files for Talos" if is_chosen else NAME_A_TIME_SERVER)
+        fix = [Fix("correct the time servers in your files for Talos")] if is_chosen else NAME_A_TIME_SERVER
+        if self._answering_servers and not found:
+            why = f"{self._name_server} has no address for {', '.join(servers)}, from which Talos gets the time"
+            fix = [self._another_name_server(), Fix("or, if the name server is right:"), *fix]
+        yield (block if is_certain else warn)(why, fix)
 
     def _addresses_of(self, hosts: Sequence[str]) -> list[Sequence[str]]:
         """Without a name server that can be asked, the old system looks the hosts up."""

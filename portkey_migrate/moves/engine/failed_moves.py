@@ -22,7 +22,7 @@ from portkey_migrate.machines.talos.steps import BOOTSTRAP
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.recipes.all_at_once import BEGIN
 from portkey_migrate.moves.rollback.copies_back import cannot_keep, copy_back, may_keep_in_volume, replication_back
-from portkey_migrate.moves.rollback.k3s_disks import final_step, k3s_disk_of
+from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of, why_no_rollback
 from portkey_migrate.moves.rollback.rows import place_of_data
 from portkey_migrate.moves.rollback.waivers import KEEP_IN_VOLUME, OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY
 from portkey_migrate.moves.rollback.without_talos import needs_talos
@@ -77,7 +77,7 @@ def _ways_on_and_back(subjects: Subjects, subject: Subject) -> list[Hint]:
     is_evening = subjects.plan.all_at_once is not None and any(map(subjects.recorded_method, nodes))
     again = Hint("migrate advance" if is_evening or subject.kind == "node" else f"migrate advance {own}", "tries again")
     returning = nodes if is_evening else [subject]
-    if any(final_step(subjects, other, subjects.full_lifecycle(other).rollback_state) for other in returning):
+    if any(why_no_rollback(subjects, other, subjects.full_lifecycle(other).rollback_state) for other in returning):
         return [again]
     is_in_doubt = any(k3s_disk_of(subjects, other) is K3sDisk.MAY_BE_ERASED for other in returning)
     return [again, Hint(f"migrate rollback {'all' if is_evening else own}", "if the disk with K3s is whole" if is_in_doubt else "")]

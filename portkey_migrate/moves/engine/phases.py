@@ -25,7 +25,7 @@ from portkey_migrate.moves.engine.entry_checks import fix_comment
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.unfinished import Unfinished, unfinished
-from portkey_migrate.moves.rollback.k3s_disks import final_step, prove_k3s_disk
+from portkey_migrate.moves.rollback.k3s_disks import prove_k3s_disk, why_no_rollback
 from portkey_migrate.moves.rollback.question import lost_writes_warning, question_about_all
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips
@@ -304,8 +304,8 @@ class Phases:
         for subject in (self.subjects.find(listed_subject.id) for listed_subject in subjects):
             life = self.subjects.full_lifecycle(subject)
             first = life.first
-            if step := final_step(self.subjects, subject, first):
-                raise Refused(f"{subject.id} cannot be rolled back, because {step} has no undo", hint="migrate advance")
+            if why := why_no_rollback(self.subjects, subject, first):
+                raise Refused(f"{subject.id} cannot be rolled back, because {why}", hint="migrate advance")
             to_states = states_to_roll_back_to(life, subject, self.journal.open_transition(subject.id), first)
             refuse_rollback_that_skips(self.subjects, subject, to_states)
             undone.update({transition.id: transition for transition, _ in self.subjects.started_rows(subject, first)})

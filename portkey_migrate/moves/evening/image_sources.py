@@ -22,6 +22,7 @@ from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_
 from portkey_migrate.core.hints import FileEdit, Fix, Fixes
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Member, Plan, value_at
+from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import shell_word
@@ -88,7 +89,7 @@ def lost_image(context: Context, what: str, fix: Fixes, *, is_certain: bool = Fa
     """`is_certain`: the move would fail, so a plan without `accept-losses` is blocked too."""
     if is_certain and context.plan.accepted_losses is None:
         context = replace(context, plan=replace(context.plan, accepted_losses=()))
-    return known_loss(context, IMAGES, what, fix, cluster="source")
+    return known_loss(context, IMAGES, what, fix, edition=1 if is_certain else EDITION_2, cluster="source")
 
 
 def save_image(context: Context, member: Member, name: str) -> list[Fix]:

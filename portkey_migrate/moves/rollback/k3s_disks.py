@@ -31,11 +31,12 @@ def k3s_disk_of(subjects: Subjects, subject: Subject) -> K3sDisk:
     return k3s_disk(rows)
 
 
-def final_step(subjects: Subjects, subject: Subject, back_to: str) -> str:
-    """The name of a step that is known to have made a rollback impossible, or ""."""
-    if subject.kind == "node" and k3s_disk_of(subjects, subject) is not K3sDisk.ERASED:
-        return ""
-    return subjects.step_without_undo(subject, back_to)
+def why_no_rollback(subjects: Subjects, subject: Subject, back_to: str) -> str:
+    """What is known to have made a rollback impossible, or ""."""
+    if subject.kind == "node":
+        return "Talos has erased its disk with K3s" if k3s_disk_of(subjects, subject) is K3sDisk.ERASED else ""
+    step = subjects.step_without_undo(subject, back_to)
+    return f"{step} has no undo" if step else ""
 
 
 def prove_k3s_disk(subjects: Subjects, subject: Subject, say: EventHandler, command: str) -> None:

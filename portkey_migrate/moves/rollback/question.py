@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import Row, Subject, Transition
@@ -86,9 +87,11 @@ def lost_writes_warning(subjects: Subjects) -> str:
 def question_about_all(subjects: Sequence[str], transitions: Sequence[Transition], warning: str = "") -> str:
     """The question before several subjects are rolled back, in this order. `transitions`: the transitions that are undone."""
     took = sum((transition.ended - transition.begun).total_seconds() for transition in transitions if transition.ended is not None)
+    moves_alone = all(transition.strategy != ALL_AT_ONCE for transition in transitions)
+    again = " Before each app with downtime, `migrate` asks again and says whether new data is kept." if moves_alone else ""
     return (
         f"{warning} These are rolled back to K3s, one after the other: {', '.join(subjects)}. Their moves took {rounded(took)}, so expect about "
-        "the same. Before each app with downtime, `migrate` asks again and says whether new data is kept. Continue?"
+        f"the same.{again} Continue?"
     ).lstrip()
 
 

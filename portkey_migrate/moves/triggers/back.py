@@ -26,7 +26,7 @@ from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
 from portkey_migrate.moves.rollback.changed_app import ChangedApp
 from portkey_migrate.moves.rollback.copies_back import exposures, has_attempt, keeping_in_volumes
-from portkey_migrate.moves.rollback.k3s_disks import final_step, k3s_disk_of, prove_k3s_disk
+from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of, prove_k3s_disk, why_no_rollback
 from portkey_migrate.moves.rollback.obstacles import obstacles
 from portkey_migrate.moves.rollback.question import data_lost_with_vm, losses_of_a_rollback, lost_writes_warning, rollback_question, work_by_hand
 from portkey_migrate.moves.rollback.reopened_phases import reopen
@@ -72,8 +72,8 @@ class _Back(Model):
 
     @Rule("every-step-has-an-undo", "No step was attempted that cannot be undone")
     def every_step_has_an_undo(self) -> None:
-        if final := final_step(self.subjects, self.subject, self.dest):
-            raise Refused(f"{self.subject.id} cannot be rolled back to {self.dest}: {final} has no undo", hint="migrate advance")
+        if why := why_no_rollback(self.subjects, self.subject, self.dest):
+            raise Refused(f"{self.subject.id} cannot be rolled back to {self.dest}: {why}", hint="migrate advance")
 
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:

@@ -16,6 +16,7 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP
+from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import CheckResult, block, skip
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems import cilium, helm
@@ -53,7 +54,7 @@ def addresses_are_kept(context: Context) -> CheckResult:
     for subject, endings in by_subject.items():
         names = [f"{ending.address} (Service {_name(ending.service)})" for ending in endings]
         what = f"Talos will not answer at {listed(names, len(names))}, so DNS records, port forwardings and clients need another address"
-        problems.append(known_loss(context, _LOSS, what, dict.fromkeys(ending.remedy for ending in endings), subject=subject))
+        problems.append(known_loss(context, _LOSS, what, dict.fromkeys(ending.remedy for ending in endings), subject=subject, edition=EDITION_2))
     return counted(problems, "each Service keeps its addresses", "source")
 
 

@@ -135,7 +135,7 @@ class Phases:
         outcomes = []
         for move in moves:
             try:
-                outcomes.append(self.transitions.advance(move.subject.id, limit=self.subjects.goal(move.subject.id)))
+                outcomes.append(self.transitions.advance(move.subject.id, limit=self._goal_of(move)))
             except Interrupted:
                 raise
             except MigrateError as error:
@@ -147,6 +147,12 @@ class Phases:
         if worst.error is not None:
             raise _with_other_results(worst.error, lines, outcomes)
         return Outcome(worst.subject, worst.state, lines=(*lines, "No unfinished move is left."), next="Next: migrate advance")
+
+    def _goal_of(self, move: Unfinished) -> str | None:
+        """A subject that repeats the work for its present state stays there, because the plan can have other items before its next one."""
+        if move.transition is not None and move.transition.is_repetition and move.transition.reaches == move.subject.state:
+            return move.subject.state
+        return self.subjects.goal(move.subject.id)
 
     def _advance_other_apps(self, stopped: set[str], only: str | None) -> list[str]:
         """Continues the open phase without the apps whose commit has stopped. A task or a machine after them goes on waiting."""

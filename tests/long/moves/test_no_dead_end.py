@@ -250,6 +250,25 @@ def test_value_that_is_corrected_after_the_installation_reaches_the_machine(oper
         assert "192.168.1.99" not in operator.configuration()
 
 
+@pytest.mark.parametrize("scenario", ["installation-fails", "power-cut-in-bootstrap"])
+def test_repetition_survives_a_kill_at_each_of_its_first_points(operator_of, scenario, tmp_path):
+    """The first scenario leads to a second installation, and the other one to a corrected configuration."""
+    with operator_of("rolling") as operator:
+        operator.meets(scenario)
+        operator.advance()
+        replace_in(operator.phases / "migration.yaml", "nameserver: 192.168.1.1", "nameserver: 192.168.1.2")
+        failed = operator.rehearsal
+        failed.lab.ask("save", path=str(tmp_path / "failed"))
+    for point in range(1, 13):
+        with crash_points.continued(tmp_path / "failed", failed.request, failed.home, tmp_path / str(point)) as rehearsal:
+            rehearsal.kill_at = point
+            survivor = Operator(rehearsal, operator.machine)
+            failure = survivor.advance()
+            assert failure is None, f"point {point}: {failure.out}"
+            assert rehearsal.killed
+            assert "192.168.1.2'" in survivor.configuration()
+
+
 def test_failed_task_runs_its_corrected_commands(operator_of):
     with operator_of("evening") as operator:
         (phase,) = operator.phases.glob("1-*.yaml")

@@ -42,6 +42,7 @@ def test_page_names_the_suites_of_the_makefile() -> None:
 
 def test_each_suite_runs_in_ci_unless_the_page_says_otherwise() -> None:
     in_ci = suites((target, names) for names, target in re.findall(r"for suite in (.+); do\s+record (\S+)", CI))
+    in_ci |= suites(re.findall(r"record (\S+) SUITE=(\w+)", CI))
     assert suites(re.findall(SUITE, PAGE)) - in_ci == suites(re.findall(f"except `{SUITE}", PAGE))
 
 

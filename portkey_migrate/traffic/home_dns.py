@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
-from ipaddress import ip_address
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
@@ -30,6 +29,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.proxmox import proxmox_of
+from portkey_migrate.systems.talos.network_services import is_address
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.kept import subject_of_the_platform
 from portkey_migrate.traffic.name_servers import network_of
@@ -126,11 +126,7 @@ def _address_of(context: Context, host: str) -> str:
 
 
 def _needs_dns(host: str) -> bool:
-    try:
-        ip_address(host.strip("[]"))
-    except ValueError:
-        return bool(host)
-    return False
+    return bool(host) and not is_address(host.strip("[]"))
 
 
 def _knows(network: HomeNetwork, server: str, host: str) -> bool:

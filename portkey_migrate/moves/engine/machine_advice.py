@@ -1,4 +1,4 @@
-"""A task, or an app of one evening, can fail for the sake of a machine. Its error would then only say that the new cluster does not answer."""
+"""A task, or an app of one evening, can fail because of a machine. Its error would then only say that the new cluster does not answer."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from portkey_migrate.moves.engine.subjects import Subjects
 
 
 def depends_on_machines(subjects: Subjects, subject: Subject) -> bool:
-    """An app that moves alone does not: its own checks look at Talos, and it has to return to K3s without a delay."""
+    """Whether the machines are examined when this subject fails. An app that moves alone has to return to K3s without that delay."""
     return subject.kind != "app" or subjects.plan.all_at_once is not None
 
 
 def add_advice_about_machines(subjects: Subjects, subject: Subject, error: MigrateError) -> None:
-    """A conversion and the bootstrap have looked at their machines already."""
+    """Adds a fix for each machine that does not run as planned. A conversion and the bootstrap name their machines themselves."""
     if subject.kind == "node" or subject.method == BOOTSTRAP or not depends_on_machines(subjects, subject):
         return
     if error.result is None or (isinstance(error, NotVerified) and error.declined):

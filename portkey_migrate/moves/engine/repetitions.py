@@ -37,7 +37,7 @@ class Repetition(NamedTuple):
 
 
 def repetitions_before(subjects: Subjects, subject: Subject) -> Iterator[Repetition]:
-    """Those of the machines come first, because the subject can have failed for their sake. After a success, only its own machine is asked."""
+    """The work to repeat. Machines come first, because one can have caused the failure. Without a failure, only a node examines its machine."""
     if not depends_on_machines(subjects, subject):
         return
     latest = next(reversed(subjects.journal.transitions(subject.id)), None)

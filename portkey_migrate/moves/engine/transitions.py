@@ -329,8 +329,8 @@ class Transitions:
         """Ends a failed transition: refused if nothing was sent, else rolled back automatically, or parked after the switchover."""
         add_advice_about_machines(self.subjects, subject, error)
         attempts = any(row.attempt for row in self.subjects.journal.rows(transition.id))
-        attempts |= transition.is_repetition and transition.leaves != transition.reaches  # those of the transition that it has replaced
-        if not attempts and self.subjects.full_lifecycle(subject).rests(transition.leaves):
+        replaces_attempts = transition.is_repetition and transition.leaves != transition.reaches  # a rollback still has to undo those
+        if not (attempts or replaces_attempts) and self.subjects.full_lifecycle(subject).rests(transition.leaves):
             self.subjects.journal.end_transition(transition.id, state=transition.leaves, outcome="blocked", why=error.what)
             if isinstance(error, (Unreachable, Usage)):
                 raise error

@@ -89,7 +89,8 @@ def read_outline(context: Context, namespace: str, limit: int) -> Draft:
     claims = {volume: "" if obstacle else claim_of_copy(volume.namespace, volume.claim, namespace, side) for volume, obstacle in obstacles.items()}
     pods = [contained(pod, {volume.claim: claim for volume, claim in claims.items() if volume.namespace == pod.namespace}) for pod in originals]
     _refuse_privileges(pods)
-    settings, services = _settings(context, side, pods), _services(context, pods)
+    settings = _settings(context, side, pods)
+    services = _services(context, pods)
     _refuse_equal_names([*(ObjectKey("Pod", pod.namespace, pod.name) for pod in pods), *settings, *services])
     return Draft(
         namespace,

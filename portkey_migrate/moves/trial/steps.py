@@ -55,7 +55,8 @@ class MakeTrialNamespace(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is not None:
-            kubectl, name = kube_of(context, self.side).kubectl(), shell_word(self.trial)
+            kubectl = kube_of(context, self.side).kubectl()
+            name = shell_word(self.trial)
             fix = f"If it is left from another trial: {kubectl} -n {name} delete pods --all && {kubectl} delete namespace {name}"
             raise Blocked(f"{CLUSTERS[self.side]} has a namespace {self.trial} already", why=fix)
         return {MADE_BY_FIELD: context.key}

@@ -306,6 +306,16 @@ def test_app_that_cannot_start_keeps_no_other_one_down(operator_of):
         assert [name for name in operator.rehearsal.plan.apps if states[f"app/{name}"] != "protected"] == ["blog"]
 
 
+def test_later_app_can_be_started_while_an_earlier_one_is_stuck(operator_of):
+    with operator_of("evening") as operator:
+        (phase,) = operator.phases.glob("1-*.yaml")
+        replace_in(phase, "[{ app: blog, to: protected }, ", "{ app: blog, to: protected }\n  - [")
+        operator.rehearsal.lab.ask("scenario", name="target-never-ready", app="blog")
+        assert "app/blog" in operator.advance().error["what"]
+        assert operator.rehearsal.state_of("app/photos") == "transferred"
+        operator.reach("app/photos", "protected")
+
+
 def test_rehearsal_follows_the_printed_commands(tmp_path):
     document = rehearse("node/solo", world="solo", home=SOLO, scenario="configuration-lost", folder=tmp_path)
     assert (document["verdict"], document["reasons"]) == ("clean", [])

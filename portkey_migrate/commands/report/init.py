@@ -48,7 +48,14 @@ class InitPage(NamedTuple):
             out.append(Line(f"the plan has {count(len(result.faults), 'fault')}, for example: {result.faults[0]}", prefix="! "))
         if result.is_example:
             return [*out, Line("To simulate its clusters in this shell:"), Command(f'eval "$(migrate lab up --world {WHOLE_EXAMPLE})"')]
-        return [*out, self._next()]
+        return [*out, *self._other_strategy(), self._next()]
+
+    def _other_strategy(self) -> list[Block]:
+        if not self.result.needs_other_strategy:
+            return []
+        command = Command("migrate init --strategy all-at-once", label="  ")
+        advice = "To plan one evening before anything has moved, delete phases/, talos/ and git/, and run:"
+        return [Line(), Line(advice), command, Line("To keep this plan:")]
 
     def _next(self) -> Command:
         if self.result.undecided:
@@ -65,4 +72,5 @@ class InitPage(NamedTuple):
         out: list[Block] = [Line("Since the plan was written:"), *(Line(one, prefix="~ ") for one in self.result.changes)]
         if self.result.entries:
             out += [Line(), Line("For phases/apps.yaml. Also add each app to a phase:"), Verbatim(tuple(self.result.entries), "yaml")]
-        return [*out, Line(), Line("phases/ was not changed.")]
+        out += [Line(), Line("phases/ was not changed.")]
+        return [*out, *self._other_strategy(), self._next()] if self.result.needs_other_strategy else out

@@ -36,6 +36,7 @@ from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, JournalUnusable, Locked, PlanInvalid, Usage, WrongCluster
 from portkey_migrate.core.model import API_VERSION, Cluster, Plan, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
@@ -73,6 +74,7 @@ class Result(NamedTuple):
     compares_apps_only: bool = False  # what was there when the plan was written is not known
     not_simulated: Sequence[str] = ()  # what `migrate rehearse` leaves out, with reasons
     seconds: float | None = None  # the soaks of the plan that was written
+    needs_other_strategy: bool = False  # the plan is rolling, but the home has one machine or the operator has asked for an evening
 
 
 _NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied here.\n/state/\n/k3s.yaml\n/secrets.yaml\nkubeconfig*\ntalosconfig*\n"
@@ -117,7 +119,7 @@ def init(
     remembered = connections.settings.path if connections.settings.remember(contexts, repo) else ""
     undecided, faults = _faults(folder)
     result = Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
-    return result._replace(seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves))
+    return result._replace(seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves), needs_other_strategy=_lacks_a_machine(home))
 
 
 def write_example(folder: Path, *, all_at_once: bool = False) -> Result:
@@ -204,12 +206,13 @@ def _texts(repo: str, folder: str) -> dict[str, str | None]:
 def _warnings(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
     found = [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
-    if home.target is None and not home.converts_machines:
-        found.append(
-            "This plan needs a second machine for Talos. To convert your only one in an evening, delete the folders that were just written, "
-            "and run `migrate init --strategy all-at-once`."
-        )
+    if _lacks_a_machine(home):
+        found.append("This plan needs a second machine for Talos. `migrate init --strategy all-at-once` converts your only one in an evening.")
     return found
+
+
+def _lacks_a_machine(home: Home) -> bool:
+    return home.target is None and not home.converts_machines
 
 
 def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:
@@ -304,6 +307,9 @@ def _load_seen(state: Path) -> dict[str, Any] | None:
 
 def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     """What differs from the plan, and from what was there when it was written. The plan is not changed."""
+    migration = _values(shared_file(folder / "phases", "migration"))
+    wants_evening = home.all_at_once and ALL_AT_ONCE not in migration
+    home = replace(home, all_at_once=ALL_AT_ONCE in migration)
     now, seen, (in_plan, gone) = summary(home), _load_seen(state), _planned_apps(home, folder)
     before = {name: {} for name in gone} | {name: one for name, one in now["apps"].items() if name in in_plan}
     machines = now["machines"]
@@ -313,7 +319,9 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     not_simulated = _save(state, home, seen)
     entries = [line for app in home.apps if app.name not in in_plan for line in app_entry(home, app)]
     differences = list(changes({"apps": before, "machines": machines}, now))
-    if home.zone_of_k3s and not value_at(_values(shared_file(folder / "phases", "migration")), "source.timezone") and _uses_local_time(home):
+    if wants_evening:
+        differences.append("you have asked for the strategy all-at-once, but the plan moves the apps one by one")
+    if home.zone_of_k3s and not value_at(migration, "source.timezone") and _uses_local_time(home):
         differences.append(f"the plan lacks the time zone of K3s. Add below `source:` in phases/migration.yaml: `timezone: {home.zone_of_k3s}`")
     if home.target is not None and f"task: {TALOS_RUNS}" in "".join(
         file.read_text(encoding="utf-8") for file in (folder / "phases").glob("[!.]*.y*ml")
@@ -322,7 +330,7 @@ def _compare(home: Home, folder: Path, state: Path, read_: str) -> Result:
     undecided, faults = _faults(folder)
     return Result(
         read_, _warnings(home), undecided=undecided, faults=faults, changes=differences, entries=entries, not_simulated=not_simulated,
-        compares_apps_only=seen is None,
+        compares_apps_only=seen is None, needs_other_strategy=wants_evening,
     )  # fmt: skip
 
 

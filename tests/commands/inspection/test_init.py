@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -61,6 +62,24 @@ def test_plan_is_written_without_changing_the_clusters(tmp_path: Path) -> None:
         secret = canary("attic")
         assert not operator.leaks(secret)
         assert not any(secret in text for text in written.values())
+
+
+@pytest.mark.world("fork", "subprocess", "sleep")
+def test_owner_of_one_machine_is_led_to_the_plan_for_an_evening(tmp_path):
+    folder = tmp_path / "home"
+    folder.mkdir()
+    evening = ("init", "--strategy", "all-at-once")
+    advice = f"delete phases/, talos/ and git/, and run: migrate {' '.join(evening)}"
+    with lab_operator(tmp_path, "solo", folder) as operator:
+        for command in (("init",), evening):
+            assert advice in " ".join(operator.run_command(*command).out.split())
+        for written in ("phases", "talos", "git"):
+            shutil.rmtree(folder / written, ignore_errors=True)
+        for command in (evening, ("init",), evening):
+            result = operator.run_command(*command)
+            assert result.code == 0
+            assert "--strategy" not in result.out
+    assert (folder / "phases" / "1-all-at-once.yaml").exists()
 
 
 @pytest.mark.world("fork", "subprocess", "sleep")

@@ -5,17 +5,17 @@ Items are moved in the plan's order, those of an inner list in parallel. The com
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
 from portkey_migrate.apps.platform.installation import downloads
 from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError, NeedsOperator, Refused
 from portkey_migrate.core.events import StateLine
-from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Need, Phase, PhaseItem, Task
 from portkey_migrate.core.model.results import block
-from portkey_migrate.core.model.tasks import OwnCommand
+from portkey_migrate.core.model.tasks import EXPORTED, OwnCommand
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.journal.stored_texts import Purpose
@@ -52,6 +52,31 @@ class Phases:
 
         `only`: the phase that the operator has named. Another one is not advanced in its place.
         """
+        try:
+            return self._advance(only)
+        except NeedsOperator as error:
+            error.hint = [*error.hints, *self._past_a_stuck_app()]
+            raise
+
+    def _past_a_stuck_app(self) -> list[Hint]:
+        """The command for the next app of an evening, which is still down. The operator decides, because it may need the stuck one."""
+        if self.plan.all_at_once is None:
+            return []
+        stuck = {move.subject.id for move in unfinished(self.subjects)}
+        for item in self._items_left():
+            subject = self.subjects.find(item.subject)
+            if subject.kind != "app" or item.to == EXPORTED:
+                break  # Talos is not ready for the apps after this
+            if stuck and subject.id not in stuck and subject.state == EXPORTED:
+                return [Hint(f"migrate advance {arguments(subject.id)}", "starts it meanwhile")]
+        return []
+
+    def _items_left(self) -> Iterator[PhaseItem]:
+        for phase in self.plan.phases:
+            for group in phase.items:
+                yield from items_to_go(group, self.subjects.reached)
+
+    def _advance(self, only: str | None) -> Outcome:
         moves = unfinished(self.subjects)
         try:
             completed = self._complete_unfinished_moves(moves)

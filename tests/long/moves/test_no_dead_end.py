@@ -311,9 +311,15 @@ def test_later_app_can_be_started_while_an_earlier_one_is_stuck(operator_of):
         (phase,) = operator.phases.glob("1-*.yaml")
         replace_in(phase, "[{ app: blog, to: protected }, ", "{ app: blog, to: protected }\n  - [")
         operator.rehearsal.lab.ask("scenario", name="target-never-ready", app="blog")
-        assert "app/blog" in operator.advance().error["what"]
-        assert operator.rehearsal.state_of("app/photos") == "transferred"
-        operator.reach("app/photos", "protected")
+        others = [f"app/{name}" for name in operator.rehearsal.plan.apps if name != "blog"]
+        for _ in others:
+            error = operator.advance().error
+            assert "app/blog" in error["what"]
+            command, _, remark = error["next"][-1].partition(" (")
+            assert remark == "starts it meanwhile)"
+            assert operator.migrate(*command.split()[1:]).code == 0
+        assert {operator.rehearsal.state_of(app) for app in others} == {"protected"}
+        assert "meanwhile" not in str(operator.migrate("advance").error["next"])
 
 
 def test_rehearsal_follows_the_printed_commands(tmp_path):

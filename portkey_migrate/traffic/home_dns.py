@@ -13,7 +13,7 @@ from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.apps.platform.installed import commands_for_talos
 from portkey_migrate.apps.platform.seed import CUSTOM_DNS
-from portkey_migrate.apps.storage.nfs import share_of
+from portkey_migrate.apps.storage.nfs import file_servers
 from portkey_migrate.apps.workloads.essential_programs import serves_dns_at_its_node
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -142,19 +142,19 @@ def _hosts_of_this_computer(context: Context, assignment: Assignment) -> Iterato
         program, *arguments = hosts_of(context).command(machine_of(context, name), "true")
         settings = context.runner([program, "-G", *arguments], _SSH_TIMEOUT).stdout  # this connects to nothing, and reads ~/.ssh/config
         yield from ((host, "ssh") for host in re.findall(r"(?m)^hostname (\S+)", settings))
-    for server in _file_servers(assignment):
+    for server in file_servers(_volumes(assignment)):
         if context.resolve(server):  # otherwise `data-on-machines-is-in-the-plan` judges it as it will in the downtime
             yield server, "a share"
     for task, words in commands_for_talos(plan.tasks.values()):
         yield from ((urlsplit(url).hostname or "", task.name) for url in _downloads(words))
 
 
-def _file_servers(assignment: Assignment) -> list[str]:
+def _volumes(assignment: Assignment) -> list[pools.Manifest]:
     volumes = [assignment.objects[key] for key in assignment.index.of_kind("PersistentVolume")]
     for workload in assignment.index.workloads:
         for pods in assignment.pods_of(workload):
             volumes += pods.spec.get("volumes") or ()
-    return sorted({share_of(volume).partition(":")[0] for volume in volumes} - {""})
+    return volumes
 
 
 def _downloads(command: Words) -> list[str]:

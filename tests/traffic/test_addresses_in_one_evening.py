@@ -135,13 +135,7 @@ def test_dns_server_is_also_found_at_a_port_of_its_node(pods, serves):
     assert dns_servers(home.assignment) == ({"dns": {MACHINE}} if serves else {})
 
 
-@pytest.mark.parametrize(
-    ("servers", "is_pinned", "verdict"), [([MACHINE], False, "block"), ([MACHINE], True, "ok"), ([MACHINE, ROUTER], False, "ok")]
-)
-def test_download_in_the_downtime_needs_another_name_server(planned, servers, is_pinned, verdict):
-    context = planned(*resolver(MACHINE))
-    command = ("kubectl", "--context", "{target}", "apply", "--filename", "https://files.example/all.yaml")
-    context.plan.tasks["install-more"] = Task("install-more", "run", commands=Commands((command,)))
+def use_name_servers(context, servers, *, is_pinned=False):
     network = SimpleNamespace(
         name_servers=lambda: servers, is_in_hosts_file=lambda _: is_pinned, query=lambda *_: DnsReply("NOERROR", has_address=True)
     )
@@ -149,6 +143,35 @@ def test_download_in_the_downtime_needs_another_name_server(planned, servers, is
     context.ports.tasks = SimpleNamespace(run_all=lambda jobs: [job() for _, job in jobs])
     context.systems["hosts"] = SimpleNamespace(command=lambda *_: ["ssh", "attic"])
     context.runner = lambda *_: CommandResult(0, f"hostname {MACHINE}\n", "")
+
+
+@pytest.mark.parametrize(("server", "verdict"), [("nas.home.example", "block"), ("192.0.2.9", "ok"), ("[fd00::9]", "ok")])
+def test_share_needs_another_name_server_only_if_it_has_a_name(planned, server, verdict):
+    share = {"name": "films", "nfs": {"server": server, "path": "/films"}}
+    context = planned(*resolver(MACHINE), workload("Deployment/films/films", pods={"volumes": [share]}))
+    use_name_servers(context, [MACHINE])
+    result = names_outlast_k3s(context)
+    assert result.verdict == verdict
+    assert (f"198.51.100.7 {server}" in result.fix) == (verdict == "block")
+
+
+def test_name_of_proxmox_needs_another_name_server(planned):
+    context = planned(*resolver(MACHINE))
+    use_name_servers(context, [MACHINE])
+    (node,) = context.plan.nodes.values()
+    context.plan.nodes[node.name] = replace(node, vm=100)
+    context.systems["proxmox"] = SimpleNamespace(http=SimpleNamespace(host="pve.home.example"))
+    assert "198.51.100.7 pve.home.example" in names_outlast_k3s(context).fix
+
+
+@pytest.mark.parametrize(
+    ("servers", "is_pinned", "verdict"), [([MACHINE], False, "block"), ([MACHINE], True, "ok"), ([MACHINE, ROUTER], False, "ok")]
+)
+def test_download_in_the_downtime_needs_another_name_server(planned, servers, is_pinned, verdict):
+    context = planned(*resolver(MACHINE))
+    command = ("kubectl", "--context", "{target}", "apply", "--filename", "https://files.example/all.yaml")
+    context.plan.tasks["install-more"] = Task("install-more", "run", commands=Commands((command,)))
+    use_name_servers(context, servers, is_pinned=is_pinned)
     result = names_outlast_k3s(context)
     assert result.verdict == verdict
     assert ("198.51.100.7 files.example" in result.fix) == (verdict == "block")

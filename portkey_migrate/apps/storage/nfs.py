@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.core.cluster.programs import programs_of
@@ -26,6 +26,11 @@ def share_of(volume: Mapping[str, Any]) -> str:
     if not server or not path:
         return ""
     return f"{server}:/{'/'.join(filter(None, (path.strip('/'), attributes.get('subdir', '').strip('/'))))}"
+
+
+def file_servers(volumes: Iterable[Mapping[str, Any]]) -> list[str]:
+    """The host names and addresses in the shares among these volumes."""
+    return sorted({share_of(volume).partition(":/")[0] for volume in volumes} - {""})
 
 
 def is_smb(volume: Mapping[str, Any]) -> bool:

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 from itertools import chain
 
 from portkey_migrate.apps.fence_policy import TEMPLATES
-from portkey_migrate.apps.storage.nfs import share_of
+from portkey_migrate.apps.storage.nfs import file_servers
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import pod_spec
@@ -104,7 +104,7 @@ class _Machine:
             yield block(f"{self._name_server} has no address for {asked}, from which Talos gets its installer", self._another_name_server())
 
     def _try_shares(self) -> Iterator[CheckResult]:
-        hosts = [host for host in _file_servers(self._context) if not self._resolver.fixed_address(host)]
+        hosts = [host for host in _hosts_of_shares(self._context) if not self._resolver.fixed_address(host)]
         answers = self._resolve(hosts)
         of_k3s = addresses_of_k3s(self._context)
         known = probes.look_up(self._read, hosts)
@@ -205,11 +205,10 @@ def _ends_with_old_system(context: Context, server: str) -> bool:
     return ip_address(server).is_loopback or server == _TAILSCALE_RESOLVER or server in inside
 
 
-def _file_servers(context: Context) -> list[str]:
+def _hosts_of_shares(context: Context) -> list[str]:
     """The host names in the shares of bound volumes and of workloads, without those of Services."""
     volumes = [volume for volume in context.list("source", "PersistentVolume") if value_at(volume, "status.phase") == "Bound"]
     for kind in TEMPLATES:
         for workload in context.list("source", kind):
             volumes += pod_spec(kind, workload).get("volumes") or ()
-    hosts = {share_of(volume).partition(":/")[0] for volume in volumes}
-    return sorted(host for host in hosts if _HOST_NAME.fullmatch(host) and not is_address(host) and not _SERVICE_NAME.search(host))
+    return [host for host in file_servers(volumes) if _HOST_NAME.fullmatch(host) and not is_address(host) and not _SERVICE_NAME.search(host)]

@@ -121,7 +121,8 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     home.edit("migration.yaml", {"leave-behind": {"claims": ["unchanged/archive"]}})
 
     home.stop_charts()  # the evening needs only the charts that were downloaded before it
-    home.do("advance")
+    kubeconfig = home.do("advance").partition("kubectl reaches Talos with --kubeconfig ")[2].split()[0]
+    assert machine.name in home.target.kubectl(f"--kubeconfig={kubeconfig}", "get", "nodes")
     wait_for("the end of the soak, and of the plan", lambda: home.phases_are_closed() or not home.migrate("advance"))
 
     target = home.target

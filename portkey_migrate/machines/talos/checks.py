@@ -110,7 +110,7 @@ def talos_secrets_are_backed_up(context: Context) -> CheckResult:
     copy = secrets["copy"] or "FOLDER/secrets.yaml"
     fix = Fix(to_copy=private_copy_command(secrets["file"], copy))
     settings = [] if secrets["copy"] else [FileEdit(to_copy="# then add to your settings: talos: {backup: FOLDER}")]
-    return warn(f"{secrets['file']} is the only copy of the new cluster's secrets", [fix, *settings], **values)
+    return warn(f"{secrets['file']} is the only copy of the new cluster's secrets. Copy it to another disk", [fix, *settings], **values)
 
 
 @check(scenario="talos-configuration-invalid", reads=("talos",), sources="facts/talos#machine-configuration")

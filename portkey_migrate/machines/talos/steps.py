@@ -5,6 +5,7 @@ Nothing here can be undone by an opposite call: a machine leaves Talos when its 
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
@@ -195,6 +196,10 @@ class FetchKubeconfig(TalosStep):
 
     def sent_only(self, context: Context) -> Fields:
         return {"address": first_control_plane(context).namespace}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        result = super().verify(change, context)
+        return ok(f"kubectl reaches Talos with --kubeconfig {shlex.quote(str(talos_of(context).kubeconfig()))}") if result.passes else result
 
 
 class Pins(Protocol):

@@ -85,6 +85,9 @@ class Talos(Talosctl, System):
     def secrets(self) -> KeptFile:
         return self._files.kept(SECRETS, PrivateFolder(self._backup) if self._backup is not None else None)
 
+    def kubeconfig(self) -> Path:
+        return self._files.file(KUBECONFIG)
+
     def digest_of_files(self, setup: Setup) -> str:
         """Tells whether the owner's patches or configuration have changed. They can hold passwords, so the cluster's secrets are its key."""
         content = [documents_in(file) for file in ([setup.own] if setup.own else setup.patches)]

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from portkey_migrate.apps.local_time.copies import comes_from_git, follows_the_server
-from portkey_migrate.apps.local_time.mounts import LOCALTIME, Spec, ZoneVolume, config_map_of, zone_volumes
+from portkey_migrate.apps.local_time.mounts import LOCALTIME, Spec, ZoneVolume, zone_volumes
 from portkey_migrate.apps.local_time.remedies import mount_a_config_map, name_the_zone, set_time_zone
 from portkey_migrate.apps.storage.volsync import scheduled_runs
 from portkey_migrate.apps.workloads.in_containers import run_in
@@ -128,10 +128,11 @@ def _of_mounts(context: Context, key: ObjectKey, spec: Spec) -> Iterator[CheckRe
 
 
 def _of_carried(context: Context, key: ObjectKey, spec: Spec, volumes: list[ZoneVolume]) -> Iterator[CheckResult]:
-    what = f"{key.name} gets {listed([volume.path for volume in volumes])} from the ConfigMap {config_map_of(key)}"
-    what = f"{what} on Talos. Your own manifest needs that ConfigMap and its mounts before you apply it there, or the Pod cannot start"
-    fix = mount_a_config_map(context, key, spec, inventory_of(context).timezone)
-    yield warn(f"{what}. `migrate preflight` and docs/reference/local-time.md have the lines", fix)
+    inventory = inventory_of(context)
+    names = dict.fromkeys(ObjectKey.parse(workload).name for workload in inventory.zone_mounts)  # equal warnings are printed as one
+    what = f"on Talos, a ConfigMap replaces the time zone of the node in {listed([*names])}"
+    what = f"{what}. Your own manifests need it and its mounts before you apply them there, or the Pods cannot start"
+    yield warn(f"{what}. The lines are in the output of `migrate preflight`", mount_a_config_map(context, key, spec, inventory.timezone))
     for folder in (volume for volume in volumes if not volume.key):
         files = {item["path"] for item in folder.replacement("")["configMap"]["items"]}
         if any(mount.get("subPath") not in files for _, mount in folder.mounts_in(spec)):

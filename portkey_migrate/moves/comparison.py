@@ -13,7 +13,7 @@ from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
-from portkey_migrate.apps.objects.state import IMAGE, SETTINGS, STATES, AppOnCluster
+from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.cluster.workloads import is_off, stopped_fields
@@ -55,7 +55,7 @@ class Record:
             self.digests.update(str(values.get("value")).split(", ") if row.name == "images-are-equal" else ())
             self.unread.update(values.get("unread", ()) if STATES in values else ())
             ahead = values.get(STATES, ahead)
-            if row.attempt and (row.item.get("effect") == "starts:target" or STATES in values):
+            if NEEDS_NO_START in values or (row.attempt and (row.item.get("effect") == "starts:target" or STATES in values)):
                 self.has_run = True
                 self._add({side: self.unpinned(state) for side, state in (ahead or {}).items()})
 
@@ -140,6 +140,8 @@ class _Comparison:
 
     def _differing_fields(self, key: ObjectKey) -> str:
         """The journal has only a digest of a workload, so this compares the clusters, and includes what the move has changed on purpose."""
+        if key.kind == "Service":
+            return " (its endpoints or its external name)"
         if any(key not in app.own for app in self.apps):
             return ""
         on_k3s, on_talos = (app.fields_of(key) for app in self.apps)

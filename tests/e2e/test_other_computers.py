@@ -69,7 +69,13 @@ def call_through_stand_ins(case):
 
 def move_and_return_while_the_nas_is_off(case):
     case.migrate("guard")
-    do(case, "rollback app nas --to planned")
+    subset = {"addresses": [{"ip": "192.168.1.77"}], "ports": [{"name": "http", "port": 8081}]}
+    case.target.patch("/api/v1/namespaces/nas/endpoints/nas", {"subsets": [subset]})
+    change = "Service/nas/nas was changed on Talos"
+    wait_for("the change in the output of guard", lambda: change in case.migrate("guard", status=None))
+    rollback = do(case, "rollback app nas --to planned")
+    assert change in rollback.partition("to confirm:")[0]
+    assert "this deletes nas on Talos" in rollback
     wait_for("the end of the route on Talos", lambda: ask("GET", nas.URL, at=case.target.machine.address).status == 404)
     assert "may be switched off" in do(case, "advance app nas --to committed")
 

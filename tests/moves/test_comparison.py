@@ -1,17 +1,20 @@
 """The comparison of an app with its record, and what a rollback says about it."""
 
 from copy import deepcopy
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate.apps.local_time.mounts import with_config_map
 from portkey_migrate.apps.objects.state import both_sides_are_recorded
 from portkey_migrate.commands.session import finish
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, AppInventory, Member, Ref, Volume
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import ok
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.guard_file import GuardRecord
@@ -62,6 +65,7 @@ class Home:
 
     def __init__(self, state):
         self.k3s, self.talos, self.state, self.said = Cluster("web:1"), Cluster("web:1@sha256:old"), state, []
+        self.inventory_changes = {}
         self.recorded = [Row(1, 1, "images-are-equal", {}, result=ok("", value="sha256:old"))]
         self.moves = [SimpleNamespace(id=1, purpose=None, leaves="prepared", reaches="started", direction="forward", ended=NOW)]
 
@@ -76,6 +80,7 @@ class Home:
         inventory = AppInventory(
             (), (Member("Deployment", "shop", self.replicas, "shop"),), (), (), "", "", volumes=(Volume("shop", "data", "pv", "1Gi", ""),)
         )
+        inventory = replace(inventory, **self.inventory_changes)
         return Context(
             "app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, plan=EMPTY_PLAN, migration=NothingBegun(), identity=systems
         )
@@ -277,3 +282,54 @@ def test_move_is_blocked_if_both_clusters_mount_a_claim_that_it_does_not_copy(ho
         cluster.pods["volumes"][0]["persistentVolumeClaim"]["claimName"] = "big"
     result = both_sides_are_recorded(home.context())
     assert (result.verdict, "PersistentVolumeClaim/shop/big" in result.message) == ("block", True)
+
+
+def test_time_zone_that_the_move_has_added_is_no_differing_field(home):
+    key = ObjectKey("Deployment", "shop", "shop")
+    home.inventory_changes = {"timezone": "Asia/Dhaka", "zone_mounts": (str(key),)}
+    home.k3s.pods["volumes"].append({"name": "zone", "hostPath": {"path": "/etc/localtime"}})
+    home.k3s.container["volumeMounts"] = [{"name": "zone", "mountPath": "/etc/localtime"}]
+    home.talos.pods.update(with_config_map(home.k3s.pods, key, "Asia/Dhaka"))
+    home.move().talos.pods["containers"][0]["args"] = ["--new"]
+    assert home.found() == {NEW_ARGUMENTS: "asked"}
+
+
+@pytest.fixture(params=["beside a workload", "alone"])
+def with_nas(home, request):
+    """An app that has moved with a Service for another computer."""
+    home.inventory_changes = {"owned": ("Service/shop/nas",), "route_namespaces": ("shop",)}
+    for cluster in (home.k3s, home.talos):
+        cluster.add("Service", "nas", spec={})
+        addresses = cluster.add("EndpointSlice", "addresses", endpoints=[{"addresses": ["192.0.2.77"]}], ports=[{"port": 80}])
+        addresses["metadata"]["labels"] = {"kubernetes.io/service-name": "nas"}
+    if request.param == "beside a workload":
+        return home.move()
+    home.inventory_changes["members"] = ()
+    home.move().recorded.remove(START)
+    return home
+
+
+@pytest.mark.parametrize(
+    ("name", "change"),
+    [
+        ("addresses", {"endpoints": [{"addresses": ["192.0.2.78"]}]}),
+        ("addresses", {"ports": [{"port": 81}]}),
+        ("nas", {"spec": {"externalName": "nas.example"}}),
+    ],
+)
+def test_new_destination_of_a_service_is_named_until_both_clusters_have_it(with_nas, name, change):
+    with_nas.talos.objects[name].update(change)
+    assert with_nas.found() == {"Service/shop/nas was changed on Talos (its endpoints or its external name)": "asked"}
+    assert "this deletes shop on Talos" in with_nas.rollback("planned").warning()
+    with_nas.k3s.objects[name].update(change)
+    assert with_nas.found() == {}
+
+
+def test_address_that_a_program_writes_for_its_pod_is_no_change(with_nas):
+    with_nas.talos.objects["addresses"]["endpoints"].append({"addresses": ["10.244.0.9"], "targetRef": {"kind": "Pod"}})
+    assert with_nas.found() == {}
+
+
+def test_endpoints_that_may_not_be_read_are_not_called_changed(with_nas):
+    with_nas.talos.errors["EndpointSlice"] = 403
+    assert with_nas.found() == {"EndpointSlice and Service cannot be compared without the roles that `migrate roles` prints": "said"}

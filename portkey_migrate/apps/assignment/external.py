@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from itertools import product
+
 from portkey_migrate.apps.assignment.objects import Object, ObjectIndex, labels_of
 from portkey_migrate.apps.network.routes import ROUTE_KINDS, other_backends, rules_of
 from portkey_migrate.core.groups import grouped
@@ -12,6 +15,19 @@ from portkey_migrate.core.model.changes import ObjectKey
 def is_mirrored(endpoint_slice: Object) -> bool:
     """Whether Kubernetes has made an EndpointSlice from Endpoints. It deletes a copy of it (facts/kubernetes#services-without-a-selector)."""
     return labels_of(endpoint_slice).get("endpointslice.kubernetes.io/managed-by") == "endpointslicemirroring-controller.k8s.io"
+
+
+def written_destinations(service: Object, slices: Iterable[Object]) -> list[str]:
+    """The name, or the addresses with their ports, that the owner has given a Service. Those of Pods are left out."""
+    if name := value_at(service, "spec.externalName"):
+        return [name]
+    key = ObjectKey("Service", service["metadata"]["namespace"], service["metadata"]["name"])
+    found: set[str] = set()
+    for endpoint_slice in (one for one in slices if _service_of(one) == key):
+        for endpoint, port in product(endpoint_slice.get("endpoints") or (), endpoint_slice.get("ports") or [{}]):
+            if "targetRef" not in endpoint:
+                found.update(f"{address}:{port.get('port', '')}" for address in endpoint["addresses"])
+    return sorted(found)
 
 
 class ExternalServices:

@@ -7,8 +7,10 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 
 from portkey_migrate.apps.assignment.deployers import INSTANCE
+from portkey_migrate.apps.assignment.external import written_destinations
 from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
 from portkey_migrate.apps.assignment.references import needs_of_pods
+from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.network.network_policies import applies_to, digest_of_rules, is_other_policy
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.core.checks import check
@@ -35,6 +37,7 @@ from portkey_migrate.core.text import listed
 SETTINGS, VALUES = ("Secret", "ConfigMap"), ("data", "binaryData")
 IMAGE = "image"  # in place of a kind: `image/NAMESPACE/MEMBER/CONTAINER`
 STATES = "states"  # a value of a result: by side, what `AppOnCluster.state` has returned
+NEEDS_NO_START = "needs_no_start"  # beside it: the app has no workload, so Talos serves it already
 
 
 def digest_of_values(setting: Object | None) -> str:
@@ -95,13 +98,21 @@ class AppOnCluster:
                 wanted |= {key for of_pods in labels if applies_to(found, of_pods)}
             if key in wanted and key.kind == CLAIM:
                 state[key] = digest_of([value_at(found, "spec.resources.requests"), key in reused and value_at(found, "spec.volumeName")])
+            elif key in wanted and key.kind == "Service":
+                state[key] = self._destinations(found)
             elif key in wanted:
                 state[key] = digest_of_values(found) if key.kind in SETTINGS else digest_of_rules(found)
         return {str(key): text for key, text in state.items()}
 
+    def _destinations(self, service: Object) -> str:
+        slices = self.objects("EndpointSlice").values()
+        if "EndpointSlice" in self.unread:
+            self.unread.add("Service")
+        return digest_of(written_destinations(service, slices))
+
     def fields_of(self, key: ObjectKey) -> dict[str, object]:
         """The values that `state` covers in a workload of the app, by the names that a warning gives them."""
-        pods = pod_spec(key.kind, self.own[key])
+        pods = pod_spec(key.kind, in_local_time(key, self.own[key], self.inventory))
         fields = {name: value for name, value in pods.items() if name not in ("containers", "initContainers")}
         for container in containers_of(pods):
             fields |= {f"{name} of container {container['name']}": value for name, value in container.items() if name != "image"}
@@ -144,5 +155,7 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     on_talos = target.objects(*sorted({key.kind for key in keys if key.kind in SETTINGS or is_other_policy(key.kind)}))
     named = [key for key, found in on_talos.items() if key in keys and labels_of(found).get("owner") != "helm"]
     named += [ObjectKey(route.kind, route.namespace, route.name) for route in inventory.routes if inventory.has_relays]
+    named += [key for key, service in source.objects("Service").items() if key in keys and not value_at(service, "spec.selector")]
     states = {app.side: app.state(named) for app in (source, target)}
-    return ok("a rollback will know what has changed", cluster="both", unread=sorted(source.unread | target.unread), **{STATES: states})
+    values = {STATES: states} if inventory.members else {STATES: states, NEEDS_NO_START: True}
+    return ok("a rollback will know what has changed", cluster="both", unread=sorted(source.unread | target.unread), **values)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
+from itertools import product
 
 from portkey_migrate.apps.assignment.deployers import INSTANCE
 from portkey_migrate.apps.assignment.external import written_destinations
@@ -59,9 +60,11 @@ class AppOnCluster:
         self.others = {key: found for key, found in workloads.items() if key not in self.own and not found["metadata"].get("ownerReferences")}
 
     def objects(self, *kinds: str) -> dict[ObjectKey, Object]:
-        """Those in the namespaces of the app."""
+        """The objects in the namespaces of the app's workloads. If it has none, in those of its routes and Services."""
         out: dict[ObjectKey, Object] = {}
-        for kind, namespace in ((kind, namespace) for kind in kinds for namespace in self.inventory.namespaces if kind not in self.unread):
+        for kind, namespace in product(kinds, self.inventory.namespaces or self.inventory.route_namespaces):
+            if kind in self.unread:
+                continue
             try:
                 out |= {ObjectKey(kind, namespace, found["metadata"]["name"]): found for found in self.context.list(self.side, kind, namespace)}
             except NotServed:

@@ -191,6 +191,8 @@ def dns_since_the_move(context: Context) -> CheckResult:
 
 # ---- the end of K3s ----
 
+_ENDS = "ends with K3s, and at the latest with `migrate finish`"
+
 
 def ending_name_servers(context: Context) -> Iterator[CheckResult]:
     """A result for each moved DNS server whose address on K3s ends now. The other clients usually have the settings of this computer."""
@@ -207,7 +209,7 @@ def ending_name_servers(context: Context) -> Iterator[CheckResult]:
             asked = network.name_servers()
             if asked and set(asked) <= set(ending):
                 fix = f"let your router hand out {new} as the DNS server. Then connect this computer again, and repeat the command"
-                yield block(f"this computer asks only the DNS server at {listed(ending)}, which ends with K3s", fix, cluster="both")
+                yield block(f"this computer asks only the DNS server at {listed(ending)}, which {_ENDS}", fix, cluster="both")
             else:
-                sentence = f"DNS at {listed(ending)} ends with K3s: your router, the nodes and all other clients have to ask {new}"
+                sentence = f"DNS at {listed(ending)} {_ENDS}: your router, the nodes and all other clients have to ask {new}"
                 yield ok(sentence, **{FOR_THE_QUESTION: f"{sentence}."})

@@ -43,7 +43,7 @@ def clients_know_the_address(context: Context) -> CheckResult:
     if not staying:
         return ok("no address of the app ends with K3s", **values)
     carried = sorted({port.protocol for port in inventory.open_ports if not port.moves and (port.protocol == TCP or port.is_forwarded)})
-    until = f". K3s leads {' and '.join(carried)} clients to Talos until it ends" if carried else ""
+    until = f". K3s leads {' and '.join(carried)} clients to Talos until it ends or you run `migrate finish`" if carried else ""
     return warn("; ".join(staying) + until, "before K3s ends, give the clients and your port forwarding an address of Talos", **values)
 
 

@@ -142,6 +142,7 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     assert "migrate finish" in home.migrate("advance")
     ending = home.do("finish")
     assert all(check in home.migrate("history task migrate-finish -o json") for check in ("k3s-address-is-free", "talos-answers-at-k3s-address"))
+    assert "of a CronJob; keep it in your manifests" in ending
     assert f"Talos takes over {K3S_ADDRESS}" in ending
     assert target.kubectl(f"--server=https://{K3S_ADDRESS}:6443", "get", "namespace", "wiki")
     wait_for("the end of all that is temporary", lambda: not target.objects_of_migrate())

@@ -90,6 +90,8 @@ def _of_schedule(context: Context, key: ObjectKey, cron_job: Spec) -> Iterator[C
         yield known_loss(context, _LOSS, what, set_time_zone(key, zone))
     elif comes_from_git(key, inventory):
         yield warn(f"CronJob {key.name} keeps {zone} on Talos, but not if Flux creates it anew, as in a rebuild", set_time_zone(key, zone))
+    elif str(key) in inventory.zone_mounts:  # the owner has to change its manifest anyway
+        yield warn(f"CronJob {key.name} gets `timeZone: {zone}`", set_time_zone(key, zone, "in your manifest"))
     else:
         yield ok(f"CronJob {key.name} gets `timeZone: {zone}`")
 

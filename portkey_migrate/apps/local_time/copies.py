@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from dataclasses import replace
 from typing import Any, ClassVar
@@ -55,6 +55,16 @@ def in_local_time(key: ObjectKey, workload: Mapping[str, Any], inventory: AppInv
         template = value_at(copy, WORKLOADS[key.kind].template)
         template["spec"] = with_config_map(template["spec"], key, inventory.timezone)
     return copy
+
+
+def added_for_the_zone(inventory: AppInventory, context: Context) -> Iterator[tuple[str, str]]:
+    """What the copies have for their local time, each with its `namespace/name`. The owner's manifests may lack it."""
+    zone = inventory.timezone
+    for key in map(ObjectKey.parse, inventory.objects):
+        if str(key) in inventory.zone_mounts:
+            yield "ConfigMap with the time zone", f"{key.namespace}/{config_map_of(key)}"
+        if key.kind == "CronJob" and zone and value_at(context.get(key.ref("target")).object, "spec.timeZone") == zone:
+            yield f"`timeZone: {zone}` of a CronJob", f"{key.namespace}/{key.name}"
 
 
 class MakeZoneFiles(Step):

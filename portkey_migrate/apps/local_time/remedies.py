@@ -22,8 +22,8 @@ def name_the_zone(context: Context) -> list[Fix]:
     return [FileEdit(f"{where}. `timedatectl` on the server of K3s shows the name, and so does this, as its administrator", "migrate init")]
 
 
-def set_time_zone(cron_job: ObjectKey, zone: str) -> list[Fix]:
-    return [FileEdit(f"in Git, add to the `spec` of CronJob {cron_job.name}, which changes no run on K3s", f"timeZone: {zone}")]
+def set_time_zone(cron_job: ObjectKey, zone: str, where: str = "in Git") -> list[Fix]:
+    return [FileEdit(f"{where}, add to the `spec` of CronJob {cron_job.name}, which changes no run on K3s", f"timeZone: {zone}")]
 
 
 def mount_a_config_map(context: Context, workload: ObjectKey, spec: Spec, zone: str) -> list[Fix]:

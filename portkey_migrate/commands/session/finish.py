@@ -9,6 +9,7 @@ from pathlib import Path
 
 from portkey_migrate.apps.gitops.takeover import not_from_git
 from portkey_migrate.apps.images import is_still_pinned
+from portkey_migrate.apps.local_time.copies import added_for_the_zone
 from portkey_migrate.apps.objects.temporary import LABEL
 from portkey_migrate.apps.platform.installation import SnapshotFiles
 from portkey_migrate.commands.report.drawing import formats
@@ -182,7 +183,7 @@ class Finisher:
         moved = [inventory for app in self._apps() if isinstance(inventory := context.migration.recorded(app.id), AppInventory) and inventory.relays]
         ports = (port for inventory in moved for port in inventory.open_ports if port.node_port or not port.moves)
         numbers = ((port, port.port if port.addresses and not port.moves else port.node_port or port.port) for port in ports)
-        if named := [f"{port.namespace}/{port.service}:{number}" for port, number in numbers]:
+        if named := sorted({f"{port.namespace}/{port.service}:{number}" for port, number in numbers}):
             yield f"Clients that reach these ports at an address of K3s are cut off: {listed(named, _SHOWN)}"
         if moved and self.plan.leave_behind:
             yield "What the plan leaves behind on K3s cannot call the moved apps there any more"
@@ -259,11 +260,12 @@ class Finisher:
                 continue
             if app.state == FORGOTTEN:
                 yield Listed("the clusters", "what is left of a forgotten app", app.name)
-            elif not machines:
+            elif inventory.members and not machines:
                 is_fenced = any(row.item.get("effect") == "blocks-starts:source" for _, row in self.subjects.started_rows(app, "planned"))
                 yield Listed(_K3S, "stopped app, and its fence" if is_fenced else "stopped app, without a fence", app.name)
             pinned = (member.ref("target") for member in inventory.members if is_still_pinned(context, member))
             yield from (Listed(_TALOS, _PINNED, _name(ref)) for ref in pinned)
+            yield from (Listed(_TALOS, f"{what}; keep it in your manifests", name) for what, name in added_for_the_zone(inventory, context))
             if inventory.copied and inventory.strategy == ROLLING:
                 yield Listed(_TALOS, "the file .portkey-migrate-filled in the volumes of", app.name)
             yield from (Listed(_TALOS, "retained volume", f"of {volume.namespace}/{volume.claim}") for volume in inventory.reused)

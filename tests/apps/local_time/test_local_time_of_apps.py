@@ -8,7 +8,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from portkey_migrate.apps.local_time.copies import MakeZoneFiles, with_time_zone
+from portkey_migrate.apps.local_time.copies import MakeZoneFiles, added_for_the_zone, with_time_zone
 from portkey_migrate.apps.objects.choice import copy_objects
 from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.commands.inspection.simulated_apps import SimulatedObjects
@@ -152,3 +152,15 @@ def test_copy_that_flux_takes_over_gets_no_config_map():
     home = home_with(found)
     inventory = replace(home.inventory(), deployed_by=("Kustomization/flux-system/wiki",), platforms={"target": {"gitops": "flux"}})
     assert with_time_zone(inventory, proposed([found]), replace(home.context(), products={})).zone_mounts == ()
+
+
+def test_owner_learns_all_that_the_manifest_of_a_cron_job_lacks():
+    found = cron_job()
+    found["spec"]["jobTemplate"]["spec"]["template"] = mounting("/etc/timezone")["spec"]["template"]
+    home = home_with(found)
+    fix = home.check(CHECK).fix
+    assert f"timeZone: {BERLIN}" in fix
+    assert "name: wiki-cronjob-local-time" in fix
+    inventory = home.inventory()
+    moved = TwoClusters([found], [cron_job(timeZone=BERLIN)])
+    assert [name for _, name in added_for_the_zone(inventory, moved.context(inventory))] == ["wiki/wiki-cronjob-local-time", "wiki/wiki"]

@@ -306,6 +306,7 @@ def with_nas(home, request):
         return home.move()
     home.inventory_changes["members"] = ()
     home.move().recorded.remove(START)
+    assert home.recorded[-1].result.values["needs_no_start"]  # journals have this name
     return home
 
 
@@ -323,6 +324,11 @@ def test_new_destination_of_a_service_is_named_until_both_clusters_have_it(with_
     assert "this deletes shop on Talos" in with_nas.rollback("planned").warning()
     with_nas.k3s.objects[name].update(change)
     assert with_nas.found() == {}
+
+
+def test_destination_that_only_k3s_has_got_is_named(with_nas):
+    with_nas.k3s.objects["addresses"]["endpoints"] = [{"addresses": ["192.0.2.79"]}]
+    assert with_nas.found() == {"Service/shop/nas was changed on K3s only": "said"}
 
 
 def test_address_that_a_program_writes_for_its_pod_is_no_change(with_nas):

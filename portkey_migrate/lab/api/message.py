@@ -13,8 +13,6 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from pydantic_core import to_json
-
 from portkey_migrate.lab.api.rights import User
 from portkey_migrate.lab.objects.kinds import SERVED, Kind
 from portkey_migrate.lab.objects.store import Object, Store
@@ -78,7 +76,7 @@ class Response:
 
 def encoded(thing: Any) -> bytes:
     """JSON as the server writes it: compact, with a newline at the end."""
-    return to_json(thing) + b"\n"  # three times as fast as the module json, and a whole rehearsal sends many lists
+    return json.dumps(thing, separators=(",", ":"), ensure_ascii=False).encode() + b"\n"
 
 
 def json_response(status: int, thing: Any, headers: Mapping[str, str] | None = None) -> Response:

@@ -5,7 +5,6 @@ Nothing here can be undone by an opposite call: a machine leaves Talos when its 
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
@@ -20,6 +19,7 @@ from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, 
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.text import shell_word
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     address_of,
@@ -199,7 +199,7 @@ class FetchKubeconfig(TalosStep):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         result = super().verify(change, context)
-        return ok(f"kubectl reaches Talos with --kubeconfig {shlex.quote(str(talos_of(context).kubeconfig()))}") if result.passes else result
+        return ok(f"kubectl reaches Talos with --kubeconfig {shell_word(str(talos_of(context).kubeconfig()))}") if result.passes else result
 
 
 class Pins(Protocol):

@@ -17,7 +17,7 @@ from portkey_migrate.apps.gitops.flux import steps as flux_steps
 from portkey_migrate.apps.local_time import check as local_time_check
 from portkey_migrate.apps.local_time import copies as local_time_copies
 from portkey_migrate.apps.objects import carrying, changes, copying, namespace, secrets, state, temporary
-from portkey_migrate.apps.platform import carried, identity, seed
+from portkey_migrate.apps.platform import carried, custom_dns, identity, seed
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.storage import volsync
 from portkey_migrate.apps.workloads import (
@@ -87,7 +87,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles, placeholders, local_starts, host_paths, kernel, sysctls, local_time_check, local_time_copies,
+    start_obstacles, placeholders, local_starts, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,

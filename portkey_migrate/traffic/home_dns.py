@@ -11,8 +11,8 @@ from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import machine_of
 from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.installed import commands_for_talos
-from portkey_migrate.apps.platform.seed import CUSTOM_DNS
 from portkey_migrate.apps.storage.nfs import file_servers
 from portkey_migrate.apps.workloads.essential_programs import serves_dns_at_its_node
 from portkey_migrate.core.checks import check

@@ -116,5 +116,5 @@ def test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_l
     assert requests.get(f"http://{machine.address}:8080/v1/health", timeout=60).json() == {"healthy": True}
     assert home.target.get("/api/v1/namespaces/ntfy/services/direct")["spec"]["externalIPs"] == [machine.address]
     look_up = ("exec", "--namespace=ntfy", "deployment/ntfy", "--", "nslookup", "-type=a", f"{OWN_NAME}.")
-    wait_for("the name of coredns-custom in a Pod", lambda: f"Name:\t{OWN_NAME}" in home.target.kubectl(*look_up))
+    assert f"Name:\t{OWN_NAME}" in home.target.kubectl(*look_up)
     home.migrate("guard")

@@ -5,6 +5,7 @@ from functools import partial
 from http.server import SimpleHTTPRequestHandler
 
 import pytest
+import yaml
 
 from tests.e2e.case import CASES
 from tests.e2e.operating import PLAN_NAME
@@ -52,6 +53,11 @@ def resolved(cluster, name):
     return cluster.kubectl("exec", "--namespace=blog", "deployment/blog", "--", "/usr/bin/python3", "-c", program).strip()
 
 
+def coredns_pods(cluster):
+    pods = cluster.get("/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns")["items"]
+    return {pod["metadata"]["name"] for pod in pods if "deletionTimestamp" not in pod["metadata"]}
+
+
 def test_talos_gets_the_values_and_settings_of_k3s(case, chart):
     source, target = case.source, case.target
     upgrade = partial(helm, source, "upgrade", "--install", "certs", chart, "--namespace=edge", "--create-namespace", "--reuse-values")
@@ -67,7 +73,9 @@ def test_talos_gets_the_values_and_settings_of_k3s(case, chart):
 
     screens = [case.migrate(f"advance task {task}", answer=agree) for task in ("download-charts", "copy-what-charts-name")]
     upgrade("--set=service.port=82")
+    with_old_corefile = coredns_pods(target)
     screens += [case.migrate(f"advance task {task}", answer=agree) for task in ("install-cert-manager", "copy-platform-settings")]
+    assert not with_old_corefile & coredns_pods(target)
     values = json.loads(helm(target, "get", "values", "certs", "--namespace=edge", "--output=json"))
     assert values == {"greeting": "canary-in-a-value", "login": "dns-login", "service": {"port": 82}, "installCRDs": True}
     for path, field in (
@@ -77,12 +85,32 @@ def test_talos_gets_the_values_and_settings_of_k3s(case, chart):
     ):
         assert target.get(path)[field] == source.get(path)[field]
 
-    target.kubectl("delete", "pods", "--namespace=kube-system", "--selector=k8s-app=kube-dns")  # instead of waiting for its reload
-    target.wait_for_workloads("kube-system")
     case.migrate("advance app blog --to protected -y")
-    wait_for("the name of coredns-custom", lambda: resolved(target, "printer.lan") == "192.0.2.9")
+    assert resolved(target, "printer.lan") == "192.0.2.9"
     assert resolved(target, "api.internal") == resolved(target, "kubernetes.default.svc.cluster.local")
     assert case.faults() == []
     assert "greeting: ***" in (case.folder / "state/runs/install-cert-manager-2.log").read_text()
     assert [path for path in case.folder.rglob("*") if path.is_file() and b"canary-in-a" in path.read_bytes()] == []
     assert "canary-in-a" not in "".join(screens)
+
+
+@pytest.mark.usefixtures("chart")
+def test_corefile_that_coredns_refuses_is_shown_and_can_be_corrected(case):
+    case.source.kubectl("apply", "--filename=-", stdin=CUSTOM_DNS.replace("hosts {", "hostz {"))
+    case.deploy("blog.yaml")
+    case.init()
+    refusal = " ".join(case.migrate("advance task copy-platform-settings", answer=agree, status=6).split())
+    for words in ("Unknown directive 'hostz'", "edit configmap coredns", "out of `copies`", "The new Corefile stays"):
+        assert words in refusal
+
+    corrected = case.target.get(COREFILE)["data"]["Corefile"].replace("hostz", "hosts")
+    case.target.patch(COREFILE, {"data": {"Corefile": corrected}})
+    phase = case.folder / "phases/1-platform.yaml"
+    platform = yaml.safe_load(phase.read_text())
+    task = next(item for item in platform["do"] if item.get("task") == "copy-platform-settings")
+    task["copies"].remove("ConfigMap/kube-system/coredns-custom")
+    phase.write_text(yaml.safe_dump(platform))
+    case.migrate("advance task copy-platform-settings", answer=agree)
+    case.migrate("advance app blog --to protected -y")
+    wait_for("the name of coredns-custom", lambda: resolved(case.target, "printer.lan") == "192.0.2.9")
+    assert case.faults() == []

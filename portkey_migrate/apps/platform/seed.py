@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject
 from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, rule_of
+from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS, AddCustomDns, RestartCoreDns
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Recipe
-from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key, value_at
+from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
@@ -26,8 +26,6 @@ _ISSUED = "cert-manager.io/"
 #: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
 _CERT_MANAGER, _WEBHOOK_CA = "cert-manager", "cert-manager.io/allow-direct-injection"
 GITOPS_KEYS = "seed-gitops-keys"
-CUSTOM_DNS = ObjectKey("ConfigMap", "kube-system", "coredns-custom")
-_BEGIN, _END = "# coredns-custom\n", "# end of coredns-custom\n"
 _SOPS_KEYS, SEALED_SECRETS_KEY = (".agekey", ".asc"), "sealedsecrets.bitnami.com/sealed-secrets-key"
 
 
@@ -69,28 +67,6 @@ class SeedObject(CopyObject):
         if rule.stopped or not (rule.is_copied or self.object_kind == DEFINITION):
             raise Blocked(f"{self.object_kind} {self.object} is no setting", why="take it out of `copies`. Workloads and their data move as apps")
         return super().desired(observed, context) if observed.object is None else {}
-
-
-class AddCustomDns(Step):
-    """Writes `coredns-custom` into the Corefile of the target. Only the CoreDNS of K3s imports that ConfigMap."""
-
-    kind = "custom-dns"
-    name_format = "custom-dns:target"
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", "ConfigMap", "kube-system", "coredns")
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        corefile = re.sub(f"(?s){_BEGIN}.*?{_END}", "", value_at(observed.object, "data.Corefile") or "")
-        if "/etc/coredns/custom" in corefile:
-            return {}
-        if not (server := re.search(r"(?m)^\S*\.:53 \{\n", corefile)):
-            raise Blocked(
-                "ConfigMap kube-system/coredns on Talos has no server `.:53`", why=f"take {CUSTOM_DNS} out of `copies`, and add it yourself"
-            )
-        files = sorted((value_at(context.get(CUSTOM_DNS.ref("source")).object, "data") or {}).items())
-        inside, beside = ("".join(f"{text.rstrip()}\n" for name, text in files if name.endswith(ending)) for ending in (".override", ".server"))
-        return {"data.Corefile": f"{_BEGIN}{beside}{_END}{corefile[: server.end()]}{_BEGIN}{inside}{_END}{corefile[server.end() :]}"}
 
 
 class SeedConfigMap(Step):
@@ -200,7 +176,7 @@ def _copy_settings(task: Task, inventory: None) -> Recipe:
     keys = [ObjectKey.parse(name) for name in task.copies]
     copies = (SeedSecret(key.namespace, key.name) if key.kind == "Secret" else SeedObject(*key) for key in keys)
     namespaces = sorted({key.namespace for key in keys} - {""})
-    return {"done": [*map(MakeNamespace, namespaces), *copies, *([AddCustomDns()] if CUSTOM_DNS in keys else [])]}
+    return {"done": [*map(MakeNamespace, namespaces), *copies, *([AddCustomDns(), RestartCoreDns()] if CUSTOM_DNS in keys else [])]}
 
 
 _WORDS_OF_SETTINGS = {**_WORDS, "moves": "copies the objects in `copies`"}

@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.objects import annotations_of, labels_of, short_kind
 from portkey_migrate.apps.assignment.platform_parts import main_image
-from portkey_migrate.apps.platform.seed import CUSTOM_DNS, GITOPS_KEYS, SEALED_SECRETS_KEY
+from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
+from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
 from portkey_migrate.apps.workloads.pod_security import needs_privileged
 from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.home import Home, describe, gives_addresses

@@ -11,7 +11,7 @@ from portkey_migrate.apps.assignment.objects import labels_of, short_kind
 from portkey_migrate.apps.network.routes import GATEWAY_API
 from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import in_order
-from portkey_migrate.apps.platform.seed import CUSTOM_DNS
+from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.commands.inspection import rook
 from portkey_migrate.commands.inspection.home import Home, describe
 from portkey_migrate.commands.inspection.overrides import traces_of_k3s

@@ -55,7 +55,9 @@ def _what_failed(error: MigrateError) -> str:
 def _after_rollback(error: RolledBack, failed: FailedMove, tz: tzinfo | None) -> FailureSummary:
     subject, rows, now = failed.subject, failed.rows, failed.now
     downtime = ended_downtime(failed.transitions, failed.transition, subject.outage)
-    results = (row.result for row in rows if row.transition == failed.transition.id and row.result is not None)
+    results = [row.result for row in rows if row.transition == failed.transition.id and row.result is not None]
+    if isinstance(error.failed, NotVerified) and error.failed.result is not None:
+        results.append(error.failed.result)
     actions = "".join(f" {result.values[NEEDS_ACTION]}" for result in results if NEEDS_ACTION in result.values)
     state = f"{subject.id} is {subject.state}.{actions if actions or error.down or error.others else ' No action is needed now.'}"
     beginning = f"{subject.name} {_what_failed(error) or 'could not move'}. It" if subject.kind == "app" else subject.id

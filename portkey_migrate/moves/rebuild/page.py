@@ -15,8 +15,8 @@ from portkey_migrate.apps.gitops.engine import GitOps, done_tasks
 from portkey_migrate.apps.gitops.folder import ROOT, TalosFolder, path_of
 from portkey_migrate.apps.gitops.takeover import engine_of
 from portkey_migrate.apps.local_time.mounts import CONFIG_MAP_SUFFIX
+from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.installed import InstalledRelease, installed_releases, planned_profiles
-from portkey_migrate.apps.platform.seed import CUSTOM_DNS
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Plan, Ref, Task
 from portkey_migrate.core.model.changes import ObjectKey

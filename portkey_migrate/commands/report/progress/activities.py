@@ -86,7 +86,7 @@ _STEPS = (
     ("Download the charts", "", "download-chart"),
     ("Run the commands", "Run the undo commands", "commands"),
     ("Copy Secrets and ConfigMaps", "Delete the copies", "seed-secret seed-config-map"),
-    ("Copy the settings of the platform", "Delete the copies", "seed-object custom-dns"),
+    ("Copy the settings of the platform", "Delete the copies", "seed-object custom-dns restart-coredns"),
     ("Copy the Applications", "", "argocd-copy"),
     ("Read the folder from Git", "", "argocd-root flux-root flux-fetch"),
     ("Deploy Talos from Git", "Stop following the folder", "flux-inline-settings flux-release-root argocd-take-over-release argocd-release-root"),

@@ -14,7 +14,7 @@ from operator import attrgetter
 from typing import Any, ClassVar, dataclass_transform
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, LogExcerpt, UnknownName
+from portkey_migrate.core.errors import Blocked, LogExcerpt, SendRefused, UnknownName
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, effects
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
@@ -187,6 +187,10 @@ class Step(_Dataclass):
                 watch=Ref(change.ref.system, change.ref.kind, change.ref.namespace, ""),
             )
         )
+
+    def fix_for(self, refusal: SendRefused) -> str:
+        """What the operator can do about a refused call, if the system's own words do not say that."""
+        return ""
 
     def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
         """Logs that explain why the change was not verified, for the operator's terminal only."""

@@ -6,6 +6,7 @@ import pytest
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.workloads.members import read_workloads
+from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Ref, escape_key, value_at
 from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.addresses.steps import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
@@ -148,6 +149,12 @@ def test_node_port_keeps_its_number_unless_another_service_has_it(original, verd
     result = clusters.check("node-ports-are-free")
     assert (result.verdict, result.message) == (verdict, "node port 30080 of wiki/wiki belongs to mail/mail on Talos")
     assert [port["nodePort"] for port in change_of(KeepNodePorts("wiki", "wiki"), clusters)[0].after["spec.ports"]] == [30053, 31001]
+
+
+def test_only_a_reserved_node_port_is_worth_a_later_attempt():
+    step = KeepNodePorts("wiki", "wiki")
+    assert "Try again then" in step.fix_for(SendRefused(422, "Invalid", "Invalid value: 30053: provided port is already allocated"))
+    assert not step.fix_for(SendRefused(422, "Invalid", "Invalid value: 53: provided port is not in the valid range"))
 
 
 @pytest.mark.parametrize(

@@ -42,8 +42,8 @@ def _texts(error: MigrateError, tz: tzinfo | None) -> FailureSummary:
         return own
     if isinstance(error, RolledBack):
         return _after_rollback(error, failed, tz)
-    # The summary replaces the sentence that names the step and the object at which a rollback has stopped.
-    cause = error.failed.what if error.failed is not None and failed.transition.direction == "back" else ""
+    # The summary replaces the sentence that names the step and the object at which the transition has stopped.
+    cause = error.failed.what if error.failed is not None else ""
     return _while_down(failed, "; ".join(filter(None, (cause, error.why))), tz) or own
 
 

@@ -138,7 +138,8 @@ class Sender:
             return self.run.journal.reply(row, "no-reply", doubt_until)
         except SendRefused as error:
             self.run.journal.reply(row, f"refused {error.status}")
-            raise NotVerified(f"{row.name}: {error}", step=row.name, result=block(str(error), reason=error.reason)) from None
+            result = block(str(error), step_of(item).fix_for(error), reason=error.reason)
+            raise NotVerified(f"{row.name}: {error}", step=row.name, result=result) from None
         if sending.call == "create" and uid:
             self.run.journal.record_uid(row.transition, row.n, sending.ref, uid)
         return self.run.journal.reply(row, "ok")

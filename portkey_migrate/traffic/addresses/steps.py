@@ -14,7 +14,7 @@ from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
-from portkey_migrate.core.errors import Blocked, NotServed
+from portkey_migrate.core.errors import Blocked, NotServed, SendRefused
 from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, OpenPort, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
@@ -109,6 +109,15 @@ class KeepNodePorts(_OfService):
         if result.passes and lost and not context.rolling_back:
             return warn(f"Service {self.namespace}/{self.service} has another node port on Talos, where {', '.join(lost)} is in use")
         return result
+
+    def fix_for(self, refusal: SendRefused) -> str:
+        """The port was free when the change was made (facts/kubernetes#node-ports-after-a-conflict)."""
+        if "port is already allocated" not in refusal.message:
+            return ""
+        return (
+            "Kubernetes keeps a node port reserved if two changes of a Service meet, and frees it within 10 minutes. Try again then. "
+            "If another Service on Talos has taken the port, give that one another `nodePort`"
+        )
 
 
 class KeepExternalIps(_OfService):

@@ -77,6 +77,13 @@ def test_error_during_an_outage_names_the_silent_node_and_the_runbook(snapshots:
     check_golden(f"parked-in-the-outage-{width or 'piped'}.txt", failures.screen(error, Terminal(width), tz=UTC))
 
 
+def test_error_during_an_outage_has_the_words_of_the_system_that_refused(snapshots, now):
+    refused = NotVerified("node-ports:target/a/b: 422 Invalid: provided port is already allocated")
+    error = NeedsOperator("app/vaultwarden has stopped", failed=refused, move=failure_context(snapshots["handover-silent-node"](), now))
+    assert refused.what in failures.screen(error, Terminal(0), tz=UTC)
+    assert failures.document(error)["why"] == refused.what
+
+
 def test_error_without_a_move_is_shown_unchanged() -> None:
     error = RolledBack("app/x is back at prepared: asked", why="asked", safe="What was done was undone.", hint="migrate status")
     assert "✖ PKM-0611 app/x is back at prepared: asked" in failures.screen(error, Terminal())

@@ -126,6 +126,11 @@ class Step(_Dataclass):
         return ""
 
     @property
+    def takes_back(self) -> str:
+        """The name of a step without an undo whose change this one removes. It waits until no late request of that step can land."""
+        return ""
+
+    @property
     def undo_effect(self) -> str:
         """The same of its undo."""
         return effects.undone(self.effect)

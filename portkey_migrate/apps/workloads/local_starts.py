@@ -124,6 +124,11 @@ class RestoreOwnImages(_OfTemplate):
     kind = "own-images"
     name_format = "{kind}:{side}/{workload}/{namespace}/{member}"
 
+    @property
+    def takes_back(self) -> str:
+        """On K3s, the same rollback has completed `UseLocalImages` before."""
+        return self.follows if self.side == "target" else ""
+
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else {IMAGES: OWN}
 

@@ -60,7 +60,7 @@ def local_template(own: Template, replaced: Sequence[Replacement], key: str) -> 
     template = deepcopy(dict(own))
     for replacement in replaced:
         _place_of(replacement, template)[replacement.field] = replacement.local
-    template["metadata"].setdefault("annotations", {})[_REPLACED] = json.dumps({"by": key, "fields": replaced})
+    template["metadata"].setdefault("annotations", {})[_REPLACED] = json.dumps({"by": key, "fields": replaced}, sort_keys=True)
     return template
 
 

@@ -48,6 +48,14 @@ def outwait(unanswered: Row, run: Run) -> bool:
     return True
 
 
+def outwait_step(name: str, run: Run) -> None:
+    """Waits until no request of this step can land any more, from any transition of the subject."""
+    for transition in run.journal.transitions(run.transition.subject):
+        for row in run.journal.rows(transition.id):
+            if row.name == name and row.in_doubt:
+                outwait(row, run)
+
+
 def _expires_at(unanswered: Row) -> datetime:
     if unanswered.doubt_until is not None:
         return unanswered.doubt_until

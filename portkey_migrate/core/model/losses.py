@@ -25,8 +25,10 @@ LOSSES = {
 }
 #: The edition of the checks that try an evening, and the network of a machine. See `Plan.is_blocked_by`.
 EDITION_2 = 2
+#: The edition of the checks of boards, of the whole plan, and of the backups of Longhorn and Velero.
+EDITION_3 = 3
 #: What `migrate init` writes.
-NEWEST_EDITION = EDITION_2
+NEWEST_EDITION = EDITION_3
 
 
 class Loss(NamedTuple):

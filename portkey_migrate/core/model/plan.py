@@ -149,6 +149,7 @@ class Node:
     restart_any_time: tuple[str, ...] = ()  # apps that the drain may restart outside their window
     all_at_once: bool = False  # everything on K3s was stopped before
     agent: bool = False  # it is no server of K3s
+    board: str = ""  # its overlay (`boards.py`); "": it starts the ISO
 
     @property
     def method(self) -> str:

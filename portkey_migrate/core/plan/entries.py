@@ -14,6 +14,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 
 from portkey_migrate.core.model import API_VERSION
+from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.losses import LOSSES, Loss
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT, LONGEST_WAIT
@@ -162,7 +163,7 @@ class Entry(BaseModel):
 PRODUCTS = ("gitops", "ingress")
 
 
-NodeName = Annotated[str, _matches(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?", "should be the name of a node")]
+NodeName = Annotated[str, _matches(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?", "should be the name of a node (lower-case letters, digits, dashes and dots)")]
 NamespacedName = Annotated[str, _matches(r"[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/NAME")]
 
 
@@ -200,7 +201,7 @@ class SourceEntry(ClusterEntry):
     timezone: Annotated[str, AfterValidator(_zone_of_k3s)] | None = Field(
         None, description="Time zone of K3s. CronJobs and Pods that follow it keep it on Talos.", examples=["Europe/Berlin"]
     )
-    vms: dict[Name, Annotated[int, Field(ge=100)]] = Field(
+    vms: dict[NodeName, Annotated[int, Field(ge=100)]] = Field(
         default_factory=dict, description="VM ids in Proxmox VE of the machines of K3s that are not converted. They need a snapshot like the `nodes`."
     )
     global_secrets: list[Name] = Field(list(PlatformNames.global_secrets), description="The namespaces whose Secrets `seed-global-secrets` copies.")
@@ -215,7 +216,7 @@ class MachineEntry(Entry):
     iso: VolumeId | None = Field(None, description="The Talos ISO (nocloud) in Proxmox VE.", examples=["local:iso/talos-v1.14.1-nocloud-amd64.iso"])
     installer: Text | None = Field(None, description="Installer image with the extensions that your nodes need.")
     storage: Name | None = Field(None, description="Storage in Proxmox VE for the new disk.")
-    disk: Annotated[int, Field(ge=10, description="Size of the new disk in GiB")] | None = None
+    disk: Annotated[int, Field(ge=10, description="Size of the new disk in GiB. A board has only its own, or that of its K3s disk")] | None = None
     gateway: Address | None = None
     nameserver: Address | None = None
     bridge: Name | None = Field(None, description="Network bridge in Proxmox VE for a new VM. Default: `vmbr0`.")
@@ -247,6 +248,9 @@ class NodeEntry(MachineEntry):
 
     vm: Annotated[int, Field(ge=100, description="VM id in Proxmox VE")] | None = None
     mac: MacAddress | None = Field(None, description="MAC address by which a machine without `vm` is recognized.")
+    board: Annotated[Text, Field(json_schema_extra={"enum": list(BOARDS)})] | None = Field(
+        None, description="Talos' overlay for a single-board computer. You write Talos to a new card or disk, and swap it for that of K3s."
+    )
     becomes: Literal["controlplane", "worker"]
     agent: bool = Field(default=False, description="It is an agent of K3s, so `migrate lint` does not count it as a member of etcd.")
     new: NewNode | None = None
@@ -341,7 +345,7 @@ class MigrationFile(Entry):
     all_at_once: AllAtOnceEntry | None = Field(
         None, description="Stops everything, converts all machines, and starts everything on Talos. Without it, apps and machines move one by one."
     )
-    nodes: dict[Name, NodeEntry] = Field(default_factory=dict)
+    nodes: dict[NodeName, NodeEntry] = Field(default_factory=dict)
     node_names: dict[NodeName, NodeName] = Field(default_factory=dict, description="For a node of K3s: the node of Talos that stands for it.")
     leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
     components: dict[Name, Literal["carry", "leave"]] = Field(
@@ -402,7 +406,7 @@ class SnapshotEntry(Entry):
 class UsbEntry(Entry):
     """A USB device that an app needs on Talos."""
 
-    node: Name = Field(description="The Talos node that gets the device.")
+    node: NodeName = Field(description="The Talos node that gets the device.")
     mapping: Name = Field(description="The name of its resource mapping in Proxmox VE.")
 
 

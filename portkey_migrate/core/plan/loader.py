@@ -208,6 +208,10 @@ class _Loader:
                 self.faults.append(doc.fault(("nodes", name, "new"), "a new machine needs vm, the id of the VM that `migrate` creates"))
             elif entry.vm is None and entry.mac is None and not {"vm", "mac"} & doc.value["nodes"][name].keys():  # the others are reported already
                 self.faults.append(doc.fault(("nodes", name), "needs vm (its id in Proxmox VE) or mac"))
+            if entry.board is not None:
+                self._check_choice("board", entry.board, BOARDS, doc, ("nodes", name, "board"))
+                for key in sorted({"vm", "install-disk"} & doc.value["nodes"][name].keys()):
+                    self.faults.append(doc.fault(("nodes", name, key), f"a board starts from the card that you write, so remove {key}"))
 
     def _check_choice(self, noun: str, name: str, known: Collection[str], doc: Document, loc: Loc) -> None:
         if name not in known:
@@ -390,12 +394,15 @@ def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) ->
     """A node with the settings of all machines, where it has none of its own. Its patches follow those of all machines."""
     chosen = {key: getattr(entry, key) if getattr(entry, key) is not None else getattr(defaults, key) for key in MachineEntry.model_fields}
     chosen["patches"] = [*(patch for patch in defaults.patches or () if patch not in (entry.patches or ())), *(entry.patches or ())]
+    if entry.board:  # the size for all machines is that of the disks of VMs
+        chosen["disk"] = entry.disk
     settings: dict[str, Any] = {key: tuple(value) if isinstance(value, list) else value for key, value in chosen.items() if value is not None}
     return Node(
         name=name,
         vm=entry.vm or 0,
         becomes=entry.becomes,
         agent=entry.agent,
+        board=entry.board or "",
         new=entry.new.model_dump() if entry.new else None,
         where=_where(doc, ("nodes", name)),
         machine=MachineSettings(**settings, common_patches=tuple(defaults.patches or ())),

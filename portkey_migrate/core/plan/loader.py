@@ -30,6 +30,7 @@ from portkey_migrate.core.model import (
     aliases,
     value_at,
 )
+from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.plan import DatabaseSettings
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, COPY_SETTINGS, MOVE, ROLLING, Commands
@@ -204,14 +205,17 @@ class _Loader:
             for n, kind in enumerate(kinds):
                 self._check_choice("message", kind, MESSAGE_KINDS, doc, ("notify", channel, n))
         for name, entry in file.nodes.items():
-            if entry.vm is None and entry.new is not None:
-                self.faults.append(doc.fault(("nodes", name, "new"), "a new machine needs vm, the id of the VM that `migrate` creates"))
-            elif entry.vm is None and entry.mac is None and not {"vm", "mac"} & doc.value["nodes"][name].keys():  # the others are reported already
-                self.faults.append(doc.fault(("nodes", name), "needs vm (its id in Proxmox VE) or mac"))
-            if entry.board is not None:
-                self._check_choice("board", entry.board, BOARDS, doc, ("nodes", name, "board"))
-                for key in sorted({"vm", "install-disk"} & doc.value["nodes"][name].keys()):
-                    self.faults.append(doc.fault(("nodes", name, key), f"a board starts from the card that you write, so remove {key}"))
+            self._check_node(name, entry, doc)
+
+    def _check_node(self, name: str, entry: NodeEntry, doc: Document) -> None:
+        if entry.vm is None and entry.new is not None:
+            self.faults.append(doc.fault(("nodes", name, "new"), "a new machine needs vm, the id of the VM that `migrate` creates"))
+        elif entry.vm is None and entry.mac is None and not {"vm", "mac"} & doc.value["nodes"][name].keys():  # the others are reported already
+            self.faults.append(doc.fault(("nodes", name), "needs vm (its id in Proxmox VE) or mac"))
+        if entry.board is not None:
+            self._check_choice("board", entry.board, BOARDS, doc, ("nodes", name, "board"))
+            for key in sorted({"vm", "install-disk"} & doc.value["nodes"][name].keys()):
+                self.faults.append(doc.fault(("nodes", name, key), f"a board starts from the card that you write, so remove {key}"))
 
     def _check_choice(self, noun: str, name: str, known: Collection[str], doc: Document, loc: Loc) -> None:
         if name not in known:

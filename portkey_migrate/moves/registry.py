@@ -45,7 +45,7 @@ from portkey_migrate.data.disks import steps as disks_steps
 from portkey_migrate.data.exports import checks as exports_checks
 from portkey_migrate.data.exports import steps as exports_steps
 from portkey_migrate.data.pod_files import check as pod_files
-from portkey_migrate.data.volumes import ceph, claims, definitions, node_folders, retention, storage_test
+from portkey_migrate.data.volumes import ceph, claims, definitions, inner_folders, node_folders, retention, storage_test
 from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.machines import drain, nodes
 from portkey_migrate.machines.k3s import disks as k3s_disks
@@ -95,6 +95,7 @@ MODULES = (
     udp_steps, sharing, name_servers, own_connection, kept, home_dns,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
+    inner_folders,
     definitions, retention, storage_test, writers, disks_steps, pod_files,
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,

@@ -238,6 +238,9 @@ def place_of_app(context: Context, side: Side, namespace: str, claim: str) -> Pl
 
 def with_claims(volumes: Sequence[Mapping[str, Any]], namespace: str, inventory: AppInventory | None) -> list[Mapping[str, Any]]:
     """The volumes of a Pod as it has them on Talos: with a claim in place of each folder of a K3s node that moves."""
-    claims = {volume.folder: volume.claim for volume in (inventory.folders if inventory is not None else ()) if volume.namespace == namespace}
+    claims: dict[str, str] = {}
+    for moved in inventory.folders if inventory is not None else ():
+        if moved.namespace == namespace:
+            claims |= dict.fromkeys((moved.folder, *moved.inner_folders), moved.claim)
     replaced = ((volume, claims.get(str(value_at(volume, "hostPath.path")).rstrip("/"))) for volume in volumes)
     return [{"name": volume["name"], "persistentVolumeClaim": {"claimName": claim}} if claim else volume for volume, claim in replaced]

@@ -141,6 +141,11 @@ class Volume:
     qualified: bool = False  # the app has a claim of this name in another namespace
     disk: DataDisk | None = None  # with the way `disk`
     path_on_disk: str = ""
+    inner_folders: tuple[str, ...] = ()  # the hostPaths inside `folder` that its claim replaces too
+
+    def sub_path(self, inner_folder: str) -> str:
+        """Where the claim has one of `inner_folders`."""
+        return inner_folder.removeprefix(self.folder).lstrip("/")
 
     @property
     def label(self) -> str:

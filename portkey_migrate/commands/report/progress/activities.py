@@ -35,6 +35,7 @@ _STEPS = (
     ("Start the relays", "Remove the relays", "relay relay-secret relay-policy to-service to-policy follower-service sender-service"),
     ("Update the relays", "", "renew update start-new-pods"),
     ("Stop the idle relays", "Start the relays", "stop-relay"),
+    ("Look at its folders on K3s", "", "look-for-links end-look-for-links"),
     ("Back up on K3s", "", "safety-backup dump-database"),
     ("Try to restore the dump", "", "try-dump"),
     ("Back up on Talos", "Stop the backups on Talos", "sync-source backup-repository backup-schedule"),

@@ -1,0 +1,93 @@
+"""Proves on K3s that the copy of a folder has the files of the inner folders. A `hostPath` follows a symbolic link, and a copy does not."""
+
+from __future__ import annotations
+
+import hashlib
+from pathlib import PurePosixPath
+
+from portkey_migrate.apps.storage.helper_pods import DEADLINE, failure_of_pod, node_of_app, placed
+from portkey_migrate.apps.workloads.pod_problems import why_it_waits
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, OF_A_HELPER, helper_image
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Volume, value_at
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.steps import OnRollback, Step, inventory_of
+from portkey_migrate.data.copy.copy_pods import running
+
+_FIRST_LINK = 10  # the exit status for the first argument
+_FIND_LINK = f"""import os, sys
+for status, path in enumerate(sys.argv[1:], {_FIRST_LINK}):
+    if os.path.islink("/volume/" + path):
+        sys.exit(status)
+"""
+
+
+class LookForLinks(Step):
+    """Runs a Pod that fails if a symbolic link leads to an inner folder."""
+
+    kind = "look-for-links"
+    name_format = "{kind}:source/{namespace}/{claim}"
+    verbs = ("get", "create", "delete")
+    timeout = 300.0  # the node may have to pull the image
+    namespace: str
+    claim: str
+
+    def ref(self, context: Context) -> Ref:
+        return Ref("source", "Pod", self.namespace, f"pm-links-{hashlib.sha256(self.claim.encode()).hexdigest()[:10]}")
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        command = ["python3", "-c", _FIND_LINK, *_paths(self._volume(context))]
+        spec = running("links", self.claim, helper_image(context, COPY_IMAGE), command)
+        (container,) = spec["containers"]
+        container["resources"] = OF_A_HELPER
+        container["volumeMounts"][0]["readOnly"] = True
+        return placed({**spec, "activeDeadlineSeconds": DEADLINE}, node_of_app(context, "source", self.namespace, self.claim))
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        pod = context.get(change.ref).object
+        if change.after is None or pod is None:
+            return super().verify(change, context)
+        volume = self._volume(context)
+        if value_at(pod, "status.phase") == "Succeeded":
+            return ok(f"{volume.folder} contains its inner folders")
+        links = dict(enumerate(_paths(volume), _FIRST_LINK))
+        for status in value_at(pod, "status.containerStatuses") or ():
+            if link := links.get(value_at(status, "state.terminated.exitCode")):
+                what = f"{volume.folder}/{link} on {volume.node} is a symbolic link, and a copy of {volume.folder} does not follow it"
+                return block(what, "on K3s, let the app's hostPath name the folder to which the link leads")
+        if failure := failure_of_pod(pod).text:
+            return block(f"the Pod that looks into {volume.folder} {failure}")
+        return not_yet(why_it_waits(context.systems["source"], change.ref), Ref("source", "Pod", self.namespace, ""), "Pods to end")
+
+    def _volume(self, context: Context) -> Volume:
+        return next(volume for volume in inventory_of(context).folders if (volume.namespace, volume.claim) == (self.namespace, self.claim))
+
+
+class EndLookForLinks(Step):
+    """Deletes that Pod."""
+
+    kind = "end-look-for-links"
+    name_format = LookForLinks.name_format
+    verbs = ("get", "delete")
+    on_rollback = OnRollback.NOTHING
+    namespace: str
+    claim: str
+
+    def ref(self, context: Context) -> Ref:
+        return LookForLinks(self.namespace, self.claim).ref(context)
+
+    def desired(self, observed: Observation, context: Context) -> None:
+        return None
+
+
+def _paths(volume: Volume) -> list[str]:
+    """The inner folders and all that lead to them, as paths in the claim."""
+    paths: set[str] = set()
+    for folder in volume.inner_folders:
+        path = PurePosixPath(volume.sub_path(folder))
+        paths.update(map(str, (path, *path.parents[:-1])))
+    return sorted(paths)

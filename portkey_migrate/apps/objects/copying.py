@@ -12,14 +12,14 @@ from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.namespace import CopySecret
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
 from portkey_migrate.apps.platform.shared_deployers import resource_name
-from portkey_migrate.apps.storage.helper_pods import with_claims
+from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, value_at
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
@@ -118,10 +118,11 @@ class CopyObject(StepOnTalos):
         if self.ingress_class:
             out["spec.ingressClassName"] = self.ingress_class
         if self.object_kind in WORKLOADS and context.app is not None and (path := f"{WORKLOADS[self.object_kind].template}.spec.volumes") in out:
-            volumes = _without_folders(out[path] or (), folders_left_behind(context.app, context.plan))
-            out[path] = with_claims(volumes, self.namespace, context.inventory)
+            out[path] = _without_folders(out[path] or (), folders_left_behind(context.app, context.plan))
         if self.object_kind in WORKLOADS and context.inventory is not None and pins_images(context.inventory):
             out |= self._pinned_images(original, context)
+        if self.object_kind in WORKLOADS:
+            out |= mounts_of_claims(self.object_kind, unflatten(out), self.namespace, context.inventory)
         return {**out, **self._stopped(context)}
 
     def _pinned_images(self, original: Mapping[str, Any], context: Context) -> Fields:

@@ -148,7 +148,7 @@ def _was_copied(data: Data, inventory: Inventory | None) -> bool:
         own = (volume.volume for volume in inventory.volumes if volume.disk or volume in inventory.copied)
         return data.volume in own or any(data.volume in cluster.volumes for cluster in inventory.replicated)
     members = (f"{member.kind} {member.namespace}/{member.name}" for member in inventory.members)
-    return data.user in members and any(volume.folder == data.name for volume in inventory.folders)
+    return data.user in members and any(data.name in (volume.folder, *volume.inner_folders) for volume in inventory.folders)
 
 
 def _left_behind(plan: Plan, apps: Iterable[str]) -> Iterator[tuple[str, str]]:

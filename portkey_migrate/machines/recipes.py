@@ -32,12 +32,14 @@ def _erased(machine: NodeInventory) -> list[Disk]:
 
 def _destroys_k3s(node: Node, machine: NodeInventory) -> bool:
     disks = _erased(machine)
-    return not node.vm and (any(disk.has_k3s for disk in disks) if disks else not node.install_disk)
+    return not (node.vm or node.board) and (any(disk.has_k3s for disk in disks) if disks else not node.install_disk)
 
 
 def keep_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:
     if node.vm:
         return [DetachDisk(node.vm)]
+    if node.board:  # the owner takes it out when the new card goes in
+        return []
     disks = _erased(machine)
     named = " or ".join(map(str, disks)) or "the disk"
     if _destroys_k3s(node, machine):
@@ -50,24 +52,27 @@ def keep_k3s_disk(node: Node, machine: NodeInventory) -> list[Item]:
     return [Confirm(f"Talos will be installed on {named} of {node.name}. The disk with K3s is kept. Continue?")]
 
 
-def start_talos_iso(node: Node, machine: NodeInventory) -> list[Item]:
+def start_in_maintenance(node: Node, machine: NodeInventory) -> list[Item]:
     """Talos runs in memory, so the stick can go at once. If it stayed, a later start could end at the ISO, which halts (facts/talos#the-iso)."""
     if node.vm:
         return [*replace_efi_disk(node.vm, machine), *prepare_for_talos(node.vm), PowerOn(node.vm)]
     card = main_card(machine.hardware, machine.address) if machine.hardware is not None else None
     mac = card.mac if card is not None else node.mac
+    address = f"It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server."
+    if node.board:  # it usually has no screen
+        swap = f"Take the card or disk with K3s out of {node.name}, and keep it: it is the way back. Put in the one to which you have written Talos"
+        return [Question(f"{swap}, and switch the board on. {address} Is it on?")]
     order = "" if _destroys_k3s(node, machine) else " Put the disk for Talos before that of K3s in the boot order."
     iso = "ISO for arm64" if machine.labels.get("kubernetes.io/arch") == "arm64" else "ISO"
     question = (
         f"Start {node.name} from the Talos {iso}, on a USB stick or over the network.{order} When Talos shows the stage Maintenance, remove the "
-        f"stick. It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server. "
-        "Does it show that stage and that address?"
+        f"stick. {address} Does it show that stage and that address?"
     )
     return [Question(question)]
 
 
 def install(node: Node, machine: NodeInventory) -> list[Item]:
-    return [MakeSecrets(), *start_talos_iso(node, machine), *_configure(node, machine)]
+    return [MakeSecrets(), *start_in_maintenance(node, machine), *_configure(node, machine)]
 
 
 def _configure(node: Node, machine: NodeInventory) -> list[Item]:
@@ -79,12 +84,13 @@ def install_again(node: Node, machine: NodeInventory, *, runs_old_system: bool) 
     """After an installation that has failed. Days can have passed since the operator has agreed to lose the disk, so it asks again."""
     disks = " or ".join(map(str, _erased(machine))) or "its disk"
     values = f"the name server {node.machine.nameserver}" if node.machine.nameserver and not node.config else "the plan's values"
-    question = f"{node.name} gets its configuration again, with {values}. Talos will erase {disks}."
+    fate = "It needs a card to which you have just written Talos" if node.board else f"Talos will erase {disks}"
+    question = f"{node.name} gets its configuration again, with {values}. {fate}."
     has_content = _destroys_k3s(node, machine) or any(disk.content for disk in _erased(machine))
     return [
         Check("talos-configuration-is-valid"),
         Confirm(question, typed=True) if has_content else Confirm(f"{question} Continue?"),
-        *([switch_off(node), *start_talos_iso(node, machine)] if runs_old_system else []),
+        *([switch_off(node), *start_in_maintenance(node, machine)] if runs_old_system else []),
         *_configure(node, machine),
     ]
 
@@ -99,8 +105,12 @@ def start_k3s_disk(node: Node, machine: NodeInventory, *after_talos_stops: Item)
     if vm := node.vm:
         configuration = [DetachDisk(vm), *replace_efi_disk(vm, machine), *prepare_for_talos(vm)]
         return [Undo(PowerOn(vm)), *after_talos_stops, Undo(EjectIso(vm)), *undo(configuration), Undo(PowerOff(vm))]
-    order = "" if _destroys_k3s(node, machine) else _against_a_start_of_talos(machine)
-    question = f"Switch {node.name} off and start it from its K3s disk again.{order} Does it run?"
+    if node.board:
+        swap = f"Switch {node.name} off, take out the card or disk with Talos, put that with K3s back, and switch the board on."
+        question = f"{swap} Never start the used card of Talos again: save what you need from it, and write it anew for the next try. Does it run?"
+    else:
+        order = "" if _destroys_k3s(node, machine) else _against_a_start_of_talos(machine)
+        question = f"Switch {node.name} off and start it from its K3s disk again.{order} Does it run?"
     return [Question(question, StopK3s(node.name).name), *after_talos_stops]
 
 
@@ -162,7 +172,10 @@ def _empty(node: Node, machine: NodeInventory) -> list[Item]:
 
 
 def switch_off(node: Node) -> Item:
-    return PowerOff(node.vm) if node.vm else Question(f"Switch {node.name} off. Is it off?")
+    if node.vm:
+        return PowerOff(node.vm)
+    gently = " Shut its system down before you pull the plug, so that its card stays whole." if node.board else ""
+    return Question(f"Switch {node.name} off.{gently} Is it off?")
 
 
 def _leave_k3s(node: Node, machine: NodeInventory) -> list[Item]:

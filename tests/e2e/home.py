@@ -20,16 +20,17 @@ VIP, K3S_ADDRESS = "192.168.1.99", "192.168.1.100"
 
 
 class Home(Case):
-    def __init__(self, folder, installed, site, server, disks, timezone="Etc/UTC"):
+    def __init__(self, folder, installed, site, server, disks, timezone="Etc/UTC", board=""):
         """Starts K3s on the machine `server`. `hosts` and `talos` have the two systems of each machine, by its name."""
         source = Cluster(server, K3S)
         source.timezone = timezone
         self.hosts, self.talos, self.questions = {}, {}, []
-        self._add(K3sHost(server, disks, source))
+        self._add(K3sHost(server, disks, source, board=board))
         super().__init__(folder, installed, site, source)
         self.target = TalosCluster(VIP, folder / "talos-cluster", [*self.talos.values()])
         self.clusters.append(self.target)
         self._charts = None
+        self.images = {}  # by board: the schematic of the image that `migrate` has named
         self.environment["PATH"] = f"{self.talos[server.name].talosctl.parent}:{self.environment['PATH']}"
         self.edit(self.settings, {"hosts": {"ssh": self.hosts[server.name].ssh("admin"), "sudo": True}})
 
@@ -38,8 +39,8 @@ class Home(Case):
         self.talos[host.machine.name] = TalosMachine(host.machine, [])
         host.start()
 
-    def add_agent(self, machine, disks):
-        self._add(K3sHost(machine, disks, self.source.add_node(machine), unit="k3s-agent.service", arguments="agent"))
+    def add_agent(self, machine, disks, board=""):
+        self._add(K3sHost(machine, disks, self.source.add_node(machine), unit="k3s-agent.service", arguments="agent", board=board))
         self.target.nodes.append(self.talos[machine.name])
         wait_for(f"the node {machine.name}", lambda: self.source.kubectl("wait", "--for=condition=Ready", f"node/{machine.name}"))
 
@@ -69,16 +70,25 @@ class Home(Case):
 
     def answer(self, question):
         self.questions.append(question)
-        if asked := re.search(r"Switch (\S+) off\. Is it off\?", question):
+        self.images.update(re.findall(rf"write Talos for (\S+) to .*? https://factory.talos.dev/image/(\w+)/{VERSION}/metal-arm64.raw.xz", question))
+        if asked := re.search(r"Switch (\S+) off\..* Is it off\?", question):
             self.hosts[asked[1]].stop()
+        elif asked := re.search(r"with K3s out of (\S+), and keep it", question):
+            self.start_new_card(asked[1])
         elif asked := re.search(r"Start (\S+) from the Talos ISO", question):
             self.talos[asked[1]].disks = hardware.behind_boot_stick(deepcopy(self.hosts[asked[1]].disks))
             self.talos[asked[1]].start_from_iso()
-        elif asked := re.search(r"Switch (\S+) off\b.* K3s disk", question):
+        elif asked := re.search(r"Switch (\S+) off\b.* K3s (disk|back)", question):
             self._start_k3s_disk(self.hosts[asked[1]], self.talos[asked[1]])
         elif "Do all host names lead to" in question:
             self._change_dns(question)
         return PLAN_NAME if question.endswith("to confirm:") else "y"
+
+    def start_new_card(self, name):
+        self.talos[name].stop()
+        self.talos[name].disks = deepcopy(self.hosts[name].disks)
+        self.talos[name].write_card(hardware.empty_card(), self.images[name])
+        self.talos[name].switch_on()
 
     @staticmethod
     def _start_k3s_disk(host, talos):

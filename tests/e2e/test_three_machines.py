@@ -1,4 +1,4 @@
-"""A K3s with three machines becomes real Talos machine by machine, from `migrate init` to `migrate finish`, while users write."""
+"""A K3s with two boards and a PC becomes real Talos machine by machine, from `migrate init` to `migrate finish`, while users write."""
 
 import re
 import signal
@@ -15,12 +15,15 @@ from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.proxmox import TOKEN, Proxmox
 from tests.e2e.site.waiting import Repeated, wait_for
 
-ADDRESSES = {"barn": "192.168.1.41", "garage": "192.168.1.42", "hall": "192.168.1.43"}
-ROLES = {"barn": "controlplane", "garage": "controlplane", "hall": "worker"}
+BARN = "barn.home.arpa"
+BOARDS = {BARN: "Raspberry Pi 4 Model B Rev 1.4", "garage": "Raspberry Pi 5 Model B Rev 1.0"}
+ADDRESSES = {BARN: "192.168.1.41", "garage": "192.168.1.42", "hall": "192.168.1.43"}
+ROLES = {BARN: "controlplane", "garage": "controlplane", "hall": "worker"}
 SPREAD, VAULTWARDEN = "http://spread.home.arpa/", "http://vaultwarden.home.arpa/"
 BACKUP = f"{volsync.API}/namespaces/vaultwarden/replicationsources/vaultwarden"
 SECOND_CONTROL_PLANE = {"node": "garage", "to": "joined"}
 BLOCKED = 3
+STOPPED = 7
 
 
 def two_disks():
@@ -29,7 +32,7 @@ def two_disks():
 
 @pytest.fixture
 def three_machines(tmp_path, installed, site):
-    """The server hall has the data. barn and garage are agents, and garage has a second card with a lower address."""
+    """The server hall has the data. The boards are agents, and garage has a second card with a lower address."""
     with ExitStack() as stack:
         machines = {name: site.add_machine(name, address) for name, address in ADDRESSES.items()}
         for machine in machines.values():
@@ -45,8 +48,8 @@ def three_machines(tmp_path, installed, site):
 
         home.source.kubectl("apply", f"--filename={CASES / 'vaultwarden.yaml'}")
         home.source.wait_for_workloads("vaultwarden")
-        for name in ("barn", "garage"):
-            home.add_agent(machines[name], two_disks())
+        for name, model in BOARDS.items():
+            home.add_agent(machines[name], [hardware.k3s_card(), hardware.empty_disk("sda")], model)
         home.deploy("spread.yaml")
         yield home
 
@@ -68,7 +71,8 @@ def write_plan(home):
     """The machines are converted by hand. Proxmox only takes snapshots of the one with the data."""
     wait_for_answers_of(home, *ADDRESSES)
     home.write_plan()
-    nodes = {name: {"becomes": role, "install-disk": hardware.empty_disk().symlinks[0]} for name, role in ROLES.items()}
+    nodes = {name: {"becomes": role} for name, role in ROLES.items()}
+    nodes["hall"]["install-disk"] = hardware.empty_disk().symlinks[0]
     home.edit("migration.yaml", {"nodes": nodes, "source": {"vms": {"hall": 100}}})
     home.environment["PROXMOX_TOKEN"] = TOKEN
     home.edit(home.settings, {"proxmox": home.proxmox.settings})
@@ -96,16 +100,17 @@ def close_phase(home, name):
 
 def convert_the_agents(home):
     """`migrate` is killed when the second one has accepted its configuration, and before it has recorded that."""
+    assert len({*re.findall(r"https://\S+/metal-arm64.raw.xz", home.migrate("preflight", status=None))}) == len(BOARDS)
     close_phase(home, "ready")
-    home.migrate("advance", answer=home.answer, kill_when=lambda: home.talos["garage"].system_disk, status=-signal.SIGKILL)
+    home.migrate("advance", answer=home.answer, kill_when=lambda: home.talos["garage"].is_configured, status=-signal.SIGKILL)
     close_phase(home, "bootstrap-talos")
-    assert_control_planes(home, "barn", "garage")
+    assert_control_planes(home, BARN, "garage")
 
 
 def assert_control_planes(home, *names):
     wanted = {name: ADDRESSES[name] for name in names}
     wait_for("all API servers", lambda: all(map(home.target.answers_at, wanted.values())))
-    assert members(home, names[0]) == wanted
+    assert members(home, names[0]) == {name.partition(".")[0]: address for name, address in wanted.items()}
     assert {node["metadata"]["name"]: node["status"]["addresses"][0]["address"] for node in home.target.get("/api/v1/nodes")["items"]} == wanted
     assert {node["metadata"]["name"] for node in home.source.get("/api/v1/nodes")["items"]} == {*ADDRESSES} - {*names}
     api = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
@@ -116,23 +121,29 @@ def move_the_app_without_data(home):
     close_phase(home, "platform")
     home.stack.callback(volsync.VolSync(home.target).stop)
     home.do("advance app spread --to committed")
-    wait_for_answers_of(home, "barn", "garage")
+    wait_for_answers_of(home, BARN, "garage")
 
 
 def roll_back_the_holder_of_the_virtual_address(home):
-    assert home.target.holders_of(VIP) == ["barn"]
-    home.do("rollback node barn")
-    assert "boot order" in home.question_with("start it from its K3s disk")
+    assert home.target.holders_of(VIP) == [BARN]
+    home.do(f"rollback node {BARN}")
+    assert BARN in home.question_with("put that with K3s back")
     assert_control_planes(home, "garage")
 
 
 def convert_it_again(home):
-    assert "wipefs" in home.do("advance node barn", status=BLOCKED)
-    host = home.hosts["barn"]
-    host.disks[1] = hardware.empty_disk()
-    host.find_disks()
-    home.do("advance node barn")
-    assert_control_planes(home, "barn", "garage")
+    """The owner first takes the image of the other board."""
+
+    def mix_up_images(question):
+        home.images[BARN] = home.images["garage"]
+        return home.answer(question)
+
+    refusal = home.migrate(f"advance node {BARN}", answer=mix_up_images, status=STOPPED)
+    assert not home.talos[BARN].is_configured
+    home.images[BARN] = re.findall(r"/image/(\w+)/", refusal)[-1]
+    home.start_new_card(BARN)
+    home.do(f"advance node {BARN}")
+    assert_control_planes(home, BARN, "garage")
 
 
 def block_vaultwarden_twice(home):
@@ -146,18 +157,28 @@ def block_vaultwarden_twice(home):
 
 def move_vaultwarden_there_and_back(home):
     home.do("advance app vaultwarden --to protected")
-    assert home.served_by(VAULTWARDEN) in ("barn", "garage")
+    assert home.served_by(VAULTWARDEN) in (BARN, "garage")
     home.judge.wait_for_requests()
     home.do("rollback app vaultwarden")
     assert home.served_by(VAULTWARDEN) == "hall"
 
 
-def end_k3s(home):
+def convert_the_pc_and_roll_it_back(home):
     close_phase(home, "first-app")
     close_phase(home, "apps")
     close_phase(home, "end-of-k3s")
+    home.do("rollback node hall")
+    assert "boot order" in home.question_with("start it from its K3s disk")
+    assert "wipefs" in home.do("advance node hall", status=BLOCKED)
+    home.hosts["hall"].disks[1] = hardware.empty_disk()
+    home.hosts["hall"].find_disks()
+    home.do("advance node hall")
+
+
+def end_k3s(home):
+    close_phase(home, "end-of-k3s")
     assert home.phases_are_closed()
-    assert {*members(home, "barn")} == {"barn", "garage"}
+    assert {*members(home, BARN)} == {"barn", "garage"}
     home.target.kubectl("scale", "--namespace=spread", "deployment/spread", "--replicas=5")
     wait_for_answers_of(home, "hall")
 
@@ -165,14 +186,14 @@ def end_k3s(home):
 def finish_while_an_api_server_answers(home):
     """It is watched for longer than the kubelet takes to restart an API server, because a step must not be done before that."""
     looks = []
-    watcher = Repeated(lambda: looks.append({name for name in ("barn", "garage") if home.target.answers_at(ADDRESSES[name])}), 0.3)
+    watcher = Repeated(lambda: looks.append({name for name in (BARN, "garage") if home.target.answers_at(ADDRESSES[name])}), 0.3)
     home.stack.callback(watcher.stop)
     assert "discovery" not in home.do("finish")
     ended = len(looks)
     time.sleep(40)  # no event shows that a late restart stays away, so the watcher goes on for twice the delay of the kubelet
     watcher.stop()
     assert all(looks)
-    assert {"barn"} in looks[:ended]
+    assert {BARN} in looks[:ended]
     assert {"garage"} in looks[:ended]
     assert all(len(look) == 2 for look in looks[ended:])
     assert home.target.answers_at(K3S_ADDRESS)
@@ -187,6 +208,7 @@ STAGES = (
     convert_it_again,
     block_vaultwarden_twice,
     move_vaultwarden_there_and_back,
+    convert_the_pc_and_roll_it_back,
     end_k3s,
     finish_while_an_api_server_answers,
 )

@@ -67,6 +67,18 @@ def address_problems(plan: Plan, node: Node, address: str) -> Iterator[str]:
                 yield f"{what} {other} is not in the network {own.network} of {node.name}"
 
 
+def host_name(node: Node) -> str:
+    return node.name.partition(".")[0]
+
+
+def _name_problems(plan: Plan, node: Node) -> Iterator[str]:
+    """A control plane that joins etcd removes the member with its host name (facts/talos#names-with-dots)."""
+    same = [other.name for other in plan.nodes.values() if other.becomes == "controlplane" and host_name(other) == host_name(node)]
+    if len(same) > 1:
+        yield f"etcd would call each of {', '.join(same)} {host_name(node)}, so only one can become a control plane"
+
+
 def plan_problems(plan: Plan, node: Node) -> list[str]:
     """What the plan alone shows. A node with the operator's own configuration gets none of these settings."""
-    return [] if node.config else [*version_problems(plan, node), *address_problems(plan, node, str((node.new or {}).get("ip", "")))]
+    of_settings = [] if node.config else [*version_problems(plan, node), *address_problems(plan, node, str((node.new or {}).get("ip", "")))]
+    return [*_name_problems(plan, node), *of_settings]

@@ -169,8 +169,8 @@ class Talos:
             cluster.etcd.stop(self.world.now, member, clean=clean)
             self.update_addresses(cluster)
         for other in self.clusters:
-            if other.started and self.world.store.get(other.name, "Node", "", one.config.hostname) is not None:
-                stop_containers(self.world, other.name, one.config.hostname)
+            if other.started and self.world.store.get(other.name, "Node", "", one.config.node_name) is not None:
+                stop_containers(self.world, other.name, one.config.node_name)
 
     def _note_volumes(self, one: Running, config: Config) -> None:
         """Records for the verdict which volumes are on the disk of a machine that stops, and whether its cluster could tell."""
@@ -179,7 +179,7 @@ class Talos:
         if disk is None or cluster is None:
             return
         volumes = self.world.store.list(cluster.name, "PersistentVolume")
-        names = [volume["metadata"]["name"] for volume in volumes if place(volume).startswith(f"{config.hostname}:")]
+        names = [volume["metadata"]["name"] for volume in volumes if place(volume).startswith(f"{config.node_name}:")]
         self.stopped_disks[disk.volume] = StoppedDisk(names, is_known=f"{cluster.name}.lab" in self.world.hosts)
 
     def reboot(self, machine: str) -> None:
@@ -346,7 +346,7 @@ class Talos:
         labels = config.node_labels | ({role: ""} if config.is_control_plane else {})
         facts = {"ip": self.addresses(one)[0], "cpu": str(computer.cpu), "memory": f"{computer.memory}Mi", "labels": labels}
         taints = [] if config.accepts_pods and not (self.refuses_pods and config.is_control_plane) else [{"key": role, "effect": "NoSchedule"}]
-        clusters.register_node(self.world, found.name, config.hostname, facts, f"Talos ({self.version})", taints)
+        clusters.register_node(self.world, found.name, config.node_name, facts, f"Talos ({self.version})", taints)
 
     def renew_certificates(self, running: Running) -> None:
         """The kubelet replaces the API server some seconds later. The lab has its mirror Pod only from now on."""
@@ -362,7 +362,7 @@ class Talos:
         running.serves_kubernetes = version is not None
         self.update_addresses(cluster)
         if version is not None:
-            clusters.mirror_api_server(self.world, cluster.name, running.config.hostname, {"talos.dev/secrets-version": str(version)})
+            clusters.mirror_api_server(self.world, cluster.name, running.config.node_name, {"talos.dev/secrets-version": str(version)})
 
     def update_addresses(self, cluster: Cluster) -> None:
         """The API server answers on each control plane that has a voting member, and on the virtual addresses, while etcd accepts writes."""

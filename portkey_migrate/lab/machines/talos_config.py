@@ -182,8 +182,14 @@ class Config:
 
     @property
     def hostname(self) -> str:
+        return self.node_name.partition(".")[0]
+
+    @property
+    def node_name(self) -> str:
+        """Reproduces facts/talos#names-with-dots."""
         named = next((one.get("hostname", "") for one in self._of_kind("HostnameConfig")), "")
-        return str(named or (self.machine.get("network") or {}).get("hostname", "")).partition(".")[0]
+        whole = str(named or (self.machine.get("network") or {}).get("hostname", ""))
+        return whole if (self.machine.get("kubelet") or {}).get("registerWithFQDN") else whole.partition(".")[0]
 
     @property
     def addresses(self) -> list[str]:

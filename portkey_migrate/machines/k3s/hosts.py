@@ -18,9 +18,11 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import STOPPED_NODE, Change, Fields, Node, Observation, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
+from portkey_migrate.core.model.boards import needs_overlay
+from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
+from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.proxmox import proxmox_of
@@ -180,15 +182,10 @@ _BOARD = (
     r"echo $(grep -ash . /sys/firmware/devicetree/base/model | tr -d '\0'; grep -sh Raspberry /sys/class/dmi/id/product_name)"
 )
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-_BY_HAND = (
-    "install Talos by hand, with the board's image from factory.talos.dev on a new card or disk (docs/reference/machines.md, Boards).",
-    "Then, in a new folder:",
-    Fix(to_copy="migrate init --target-context NAME"),
-)
 
 
 def _of_each_machine(look: Callable[[Context, Node], CheckResult]) -> CheckFunction:
-    """The check has the result for the node of the context, or the first failure among the machines of the plan that still run K3s."""
+    """The check has the result for the node of the context, or the failures among the machines of the plan that still run K3s."""
 
     @wraps(look)
     def check_all(context: Context) -> CheckResult:
@@ -196,7 +193,7 @@ def _of_each_machine(look: Callable[[Context, Node], CheckResult]) -> CheckFunct
             return look(context, context.node) if context.node.new is None else ok("the machine is new", cluster="source")
         nodes = [node for node in context.plan.nodes.values() if node.new is None and not context.migration.reached(f"node/{node.name}", "removed")]
         failures = (result for node in nodes if not (result := look(context, node)).passes)
-        return next(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
+        return worst_of(failures, ok(f"machines checked: {len(nodes)}", cluster="source"))
 
     return check_all
 
@@ -275,7 +272,7 @@ def vm_can_be_changed(context: Context, node: Node) -> CheckResult:
 @check(scenario="firmware-changed", reads=("hosts", "proxmox"), sources="facts/k3s#firmware, facts/talos#architectures, facts/proxmox#uefi")
 @_of_each_machine
 def machine_firmware_fits(context: Context, node: Node) -> CheckResult:
-    """The processor and the firmware of the machine start the Talos ISO, and K3s again after a rollback."""
+    """The processor and the firmware of the machine start the Talos ISO or the image of its `board`, and K3s again after a rollback."""
     if (machine := machine_of(context, node.name)).endswith("@"):
         return block(f"K3s has no node {node.name}", "correct `nodes` in phases/migration.yaml", cluster="source")
     printed = hosts_of(context).output(machine, f"{_FIRMWARE}; {_BOARD}")
@@ -283,27 +280,33 @@ def machine_firmware_fits(context: Context, node: Node) -> CheckResult:
     firmware, *secure_boot = started.split() or [""]
     if firmware not in ("bios", "uefi") or not processor:
         return unknown(f"the firmware of {node.name} cannot be read", Fix(to_copy="migrate doctor"), cluster="source")
-    if refusal := _refusal_of_board(node, processor, board, firmware, has_sse4=bool(sse4)):
-        return refusal
+    if needs_overlay(processor, board, firmware):
+        return boards.compare_model(node, board)
+    refusal = _refusal_of_processor(node, processor, has_sse4=bool(sse4))
+    refusal = refusal or _refusal_of_firmware(context, node, firmware, has_secure_boot=secure_boot == ["1"])
+    return refusal or ok(f"{node.name} is {_ARCHITECTURES[processor]}, and starts with {firmware.upper()}", cluster="source", value=firmware)
+
+
+def _refusal_of_firmware(context: Context, node: Node, firmware: str, *, has_secure_boot: bool) -> CheckResult | None:
     vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if vm and vm["firmware"] != firmware:
         why = f"{node.name} was started with {firmware.upper()}, and its next start would be with {vm['firmware'].upper()}, which cannot start K3s"
         fix = Fix(to_copy=f"qm set {shell_word(node.vm)} --bios {shell_word('ovmf' if firmware == 'uefi' else 'seabios')}")
         return block(why, fix, cluster="proxmox")
-    if not vm and secure_boot == ["1"] and "secureboot" not in node.machine.installer:
+    if not vm and has_secure_boot and "secureboot" not in node.machine.installer:
         return block(
             f"Secure Boot is on in the firmware of {node.name}, so the Talos ISO would not start",
             "turn it off, or name an installer with Secure Boot in the plan and enroll its keys",
             cluster="source",
         )
-    return ok(f"{node.name} is {_ARCHITECTURES[processor]}, and starts with {firmware.upper()}", cluster="source", value=firmware)
+    return None
 
 
-def _refusal_of_board(node: Node, processor: str, board: str, firmware: str, *, has_sse4: bool) -> CheckResult | None:
-    """The UEFI of a board can be on the disk that Talos erases. A VM gets the processor of its host."""
-    architecture, is_board = _ARCHITECTURES.get(processor), board not in ("", "linux,dummy-virt")  # the model of QEMU
-    if processor.startswith(("arm", "aarch")) and (is_board or firmware != "uefi"):
-        return block(f"{node.name} ({board or 'no UEFI'}, {processor}) cannot be installed from the Talos ISO", _BY_HAND, cluster="source")
+def _refusal_of_processor(node: Node, processor: str, *, has_sse4: bool) -> CheckResult | None:
+    """A VM gets the processor of its host."""
+    if node.board:
+        return block(f"{node.name} ({processor}) is no board", "remove its `board` and `installer` from phases/migration.yaml", cluster="source")
+    architecture = _ARCHITECTURES.get(processor)
     if architecture is None or (architecture == "amd64" and not has_sse4 and not node.vm):
         why = f"Talos needs arm64 or x86-64-v2, and {node.name} is {processor}{' without SSE4.2' if architecture else ''}"
         return block(why, f"remove {node.name} from phases/, and use another machine", cluster="source")

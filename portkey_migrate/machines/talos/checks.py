@@ -17,8 +17,8 @@ from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, unknown, warn
-from portkey_migrate.core.model.talos_settings import minor, plan_problems
+from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.talos_settings import host_name, minor, plan_problems
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.machines.talos.discovery import (
@@ -45,7 +45,7 @@ from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.secret import is_masked
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
-from portkey_migrate.systems.talos.documents import GUEST_AGENT, SCHEMATIC
+from portkey_migrate.systems.talos.documents import GUEST_AGENT, SCHEMATIC, documents_of
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.systems.talos.talosctl import download
 
@@ -121,6 +121,9 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     nodes = [context.node] if context.node is not None else [*context.plan.nodes.values()]
     if problems := [*dict.fromkeys(problem for node in nodes for problem in plan_problems(context.plan, node))]:
         return block("; ".join(problems), "correct it in phases/migration.yaml", value=len(problems), threshold=0, cluster="talos")
+    if shortened := next((node for node in nodes if _would_lose_its_domain(context, node)), None):
+        fix = f"set `registerWithFQDN: true` for the kubelet in {shortened.config}"
+        return block(f"Talos would register {shortened.name} as {host_name(shortened)}", fix, value=1, threshold=0, cluster="talos")
     results = {node.name: talos_of(context).refusal_of(_setup(context, node)) for node in nodes}
     invalid = {name: reason for name, reason in results.items() if reason}
     values = {"value": len(invalid), "threshold": 0, "cluster": "talos"}
@@ -131,6 +134,13 @@ def talos_configuration_is_valid(context: Context) -> CheckResult:
     return ok(f"valid for {', '.join(results)}", **values)
 
 
+def _would_lose_its_domain(context: Context, node: Node) -> bool:
+    if not node.config or node.name == host_name(node):
+        return False
+    documents = documents_of(node, context.plan)
+    return not any(value_at(document, "machine.kubelet.registerWithFQDN") or document.get("registerWithFQDN") for document in documents)
+
+
 def _setup(context: Context, node: Node) -> Setup:
     """The configuration as far as it is known before the machine has started. Its disk is an example, and so is what was not read yet."""
     address = prefixed_address(context, node) or f"{address_of(context, node) or '192.0.2.1'}/24"
@@ -139,6 +149,11 @@ def _setup(context: Context, node: Node) -> Setup:
 
 
 # ---- one machine ----
+
+
+def _mended_at(node: Node) -> dict[str, bool]:
+    """The owner stands at a board, and another card is quicker than a rollback."""
+    return {OWNER_CAN_MEND: True} if node.board else {}
 
 
 @check(scenario="machine-of-another-node", reads=("talos", "proxmox"), timeout=_BOOT, sources="facts/talos#the-right-machine")
@@ -162,19 +177,21 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     if wanted not in macs:
         owner = next((other.name for other in context.plan.nodes.values() if mac_of(context, other) in macs), "a machine that is not in the plan")
         return block(f"the machine at {address} is {owner}, not {name}: it has the MAC address {', '.join(macs)} and not {wanted}",
-                     f"give {name} the address {address}, and the other machine its own", **values)  # fmt: skip
+                     f"give {name} the address {address}, and the other machine its own", **values, **_mended_at(context.node))  # fmt: skip
     return ok(f"{name} waits for its configuration at {address}", **values)
 
 
 @check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
 def install_disk_is_known(context: Context) -> CheckResult:
-    """Talos finds the disk that was chosen for it, and that disk is empty or was named in a question."""
+    """Talos finds the disk that was chosen for it, and that disk is empty or was named in a question. The card of a board is large enough."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
     try:
         disks, name = disks_to_erase(context, context.node)
     except Blocked as error:
-        return block(error.what, error.advice, cluster="talos")
+        return block(error.what, error.advice, cluster="talos", **_mended_at(context.node))
+    if context.node.board:
+        return ok(f"Talos keeps its data on {disks[0]}", value=name, cluster="talos")
     sent = sent_configuration(context, context.node)
     is_sent_again = sent.get("move", context.key) == context.key and not context.node.config
     recorded = value_at(sent, "setup.disk") if is_sent_again else None

@@ -19,6 +19,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Fields, Node, NodeInventory, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.proxmox import proxmox_of
 from portkey_migrate.systems.talos import install_disk, network
@@ -72,7 +73,7 @@ def survey(context: Context, node: Node, address: str) -> Hardware:
         kept = [*_kept_folders(context, node)]
         found = replace(found, disks=tuple(replace(disk, is_kept=any(mount in kept for mount in disk.mounts)) for disk in found.disks))
         with suppress(Blocked):
-            disks = install_disk.chosen(found, node, install_disk.own_install(node, context.plan.home))
+            disks = [] if node.board else install_disk.chosen(found, node, install_disk.own_install(node, context.plan.home))
             return replace(found, erased=tuple(disk.name for disk in disks))
     return found
 
@@ -130,9 +131,12 @@ def sent_configuration(context: Context, node: Node) -> Fields:
 def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
     """The disks of a machine in maintenance that its installation may erase, and the name for its configuration.
 
-    Raises `Blocked` unless each one is empty, or is a disk that the operator was asked about.
+    Raises `Blocked` unless each one is empty, is a disk that the operator was asked about, or is the new card of a board.
     """
     now = talos_of(context).disks(address_of(context, node))
+    if node.board:
+        card = boards.new_card(node, hardware_of(context, node), now, talos_of(context).started_from(address_of(context, node)))
+        return [card], install_disk.name_in_configuration(card, now)
     own = install_disk.own_install(node, context.plan.home)
     begun = value_at(sent_configuration(context, node), "setup.disk")
     now = [replace(disk, content=()) if begun in disk.links else disk for disk in now]  # a failed installation can have left partitions

@@ -21,7 +21,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unk
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.exports.repository import exports_of
-from portkey_migrate.machines.talos import longhorn_room
+from portkey_migrate.machines.talos import boards, longhorn_room
 from portkey_migrate.machines.talos.discovery import data_on, hardware_of
 from portkey_migrate.machines.talos.installation import k3s_machines
 from portkey_migrate.systems.k3s.hosts import hosts_of
@@ -69,6 +69,8 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     replicas = longhorn_room.need_of_a_node(context, sizes, len(disks)) if sizes and disks else 0
     enough = disk_for(max(data, replicas) + images, with_longhorn=bool(replicas))
     fix = f"a disk of {enough} GiB holds all: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
+    if any(node.board for node in plan.nodes.values()):
+        fix += f". For a board, set `disk: {boards.disk_with_at_least(enough)}` or more, and get such a card"
     documents = (document for node in plan.nodes.values() for document in documents_of(node, plan))
     has_more = any(value_at(document, key) for document in documents for key in ("provisioning", "discovery", "machine.disks"))
     if min(rooms) <= 0 or sum(measured) + images > sum(rooms) or max(measured, default=0) > max(rooms):
@@ -131,8 +133,13 @@ def disk_sizes(context: Context, plan: Plan) -> dict[str, float]:
     disks = {node["metadata"]["name"]: quantity(value_at(node, "status.capacity.ephemeral-storage")) for node in joined}
     read = {} if all(node.vm for node in plan.nodes.values()) else {node.name: hardware for node, _, hardware in k3s_machines(context)}
     for name, node in plan.nodes.items():
-        erased = (read.get(name) or hardware_of(context, node)).erased_disks
-        disks[name] = node.machine.disk * GIB if node.vm else min((disk.size for disk in erased), default=disks.get(name, 0))
+        hardware = read.get(name) or hardware_of(context, node)
+        if node.vm:
+            disks[name] = node.machine.disk * GIB
+        elif node.board and not hardware.unread:
+            disks[name] = disks.get(name) or boards.least_size(node, hardware)
+        else:
+            disks[name] = min((disk.size for disk in hardware.erased_disks), default=disks.get(name, 0))
     return disks
 
 

@@ -26,6 +26,7 @@ from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
 from portkey_migrate.systems.k3s.hardware import TUNNELS, WIFI
 from portkey_migrate.systems.k3s.hosts import hosts_of
@@ -84,11 +85,14 @@ def addresses_of_k3s(context: Context) -> set[str]:
 )
 @of_each_machine
 def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """The disk that Talos will erase is known, and can be told from the other disks of the machine."""
+    """The disk that Talos will erase is known, and can be told from the other disks of the machine. For a board, it names the image to write."""
     if node.vm:
         yield ok(f"{node.name} gets a new disk")
         return
     try:
+        if node.board:
+            yield boards.card_to_prepare(node, context.plan, hardware)
+            return
         disks = install_disk.chosen(hardware, node, install_disk.own_install(node, context.plan.home))
     except Blocked as error:
         yield block(error.what, error.advice)
@@ -165,7 +169,7 @@ def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
         yield block(f"{node.name} has no default route, and the plan has no gateway", fix)
     if not node.vm and not card.leased:
         fix = Fix(f"reserve {address} for {card.mac} in your DHCP server")
-        yield warn("K3s has a fixed address, but the Talos ISO asks DHCP for one", fix, **{ON_MACHINE: node.name})
+        yield warn(f"K3s has a fixed address, but the {'new card' if node.board else 'Talos ISO'} asks DHCP for one", fix, **{ON_MACHINE: node.name})
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
 
 
@@ -246,9 +250,11 @@ _PLATFORM = re.compile(r"/([a-z]+)-installer\b")  # in the name of an image of f
 
 @check(scenario="installer-of-another-platform", reads=("talos",), sources="facts/talos#platforms")
 def installer_fits_the_machine(context: Context) -> CheckResult:
-    """The installer of the plan is for the same platform as the image that the machine was started from."""
+    """The installer of the plan is for the same platform as the image that the machine was started from. A board runs its version and schematic."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
+    if context.node.board:
+        return boards.compare_release(context.node, context.plan, talos_of(context).release(address_of(context, context.node)))
     if context.node.config:
         return skip("your own machine configuration names the installer", cluster="talos")
     name, address = context.node.name, address_of(context, context.node)

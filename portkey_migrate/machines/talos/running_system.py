@@ -69,6 +69,8 @@ def remedy(node: Node, running: Running) -> list[str]:
                 f"put the disk with Talos first in the boot order of {node.name}, and restart it",
                 "if Talos does not start from that disk, erase it with `wipefs --all`. The next `migrate advance` then installs it again",
             ]
+        case Running.UNKNOWN if node.board:
+            return [f"look at the power and the cable of {node.name}. If it stays silent, write its new card again and start it from that"]
         case Running.UNKNOWN:
             return [f"look at the screen of {node.name}. {_BY_THE_SCREEN}"]
 

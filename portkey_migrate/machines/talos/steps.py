@@ -16,10 +16,11 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
-from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_word
+from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     address_of,
@@ -32,6 +33,7 @@ from portkey_migrate.machines.talos.discovery import (
     member_at,
     prefixed_address,
     running_control_planes,
+    talosctl_line,
     waits_for_bootstrap,
 )
 from portkey_migrate.machines.talos.running_system import MACHINES, old_system, while_talos_runs
@@ -96,12 +98,17 @@ class ApplyConfig(TalosStep):
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         if attempted and self._has_fallen_silent(ref.namespace, context):
             return Observation({"configured": True, "stage": "absent"}, "absent", ref.namespace)
+        node = planned_node(context, self.node)
         try:
-            return context.get(ref)
+            seen = context.get(ref)
         except Unreachable:
-            if old_system(context, planned_node(context, self.node)) is None:
+            if old_system(context, node) is None:
                 raise
-            raise Unreachable(f"{self.node} runs its old system. Restart it, and choose the Talos ISO in its boot menu") from None
+            how = "without the card or disk with K3s" if node.board else "and choose the Talos ISO in its boot menu"
+            raise Unreachable(f"{self.node} runs its old system. Restart it, {how}") from None
+        if node.board and not attempted and (seen.object or {}).get("configured"):
+            raise _refusal_of_used_card(context, node)
+        return seen
 
     def _has_fallen_silent(self, address: str, context: Context) -> bool:
         """Whether a worker has left maintenance and cannot answer yet. It is asked twice, because one reply can be lost."""
@@ -141,6 +148,18 @@ class ApplyConfig(TalosStep):
         if self._has_fallen_silent(change.ref.namespace, context):
             return ok(f"{self.node} has left maintenance, and answers after the bootstrap", stage="absent")
         return not_yet(f"{self.node} {state_of(machine)}", watch=MACHINES, waits_for="Talos to be installed")
+
+
+def _refusal_of_used_card(context: Context, node: Node) -> Blocked:
+    """A card from before a rollback has the configuration, the volumes and perhaps the etcd of that time."""
+    leave = Fix("it may have joined etcd again, so first run", talosctl_line(context, address_of(context, node), "etcd", "leave"))
+    fix = [
+        *([leave] if node.becomes == CONTROL_PLANE and context.has_target else []),
+        *boards.how_to_write(node, boards.image_of(node, context.plan)),
+        Fix(f"start {node.name} from it"),
+    ]
+    result = block(f"the card of {node.name} was used before, so it has an outdated configuration and outdated data", fix, **{OWNER_CAN_MEND: True})
+    return Blocked(result.message, why=result.fix, result=result)
 
 
 class ReplaceK3s(ApplyConfig):

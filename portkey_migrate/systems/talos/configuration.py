@@ -26,7 +26,7 @@ MAIN_LINK = "net0"
 #: The newest form of the configuration that has the fields of `Setup.patch`. Later versions of Talos read it too (facts/talos#talos-114).
 _CONTRACT = "v1.13"
 #: The ID that the Image Factory gives to a schematic without extensions.
-_NO_EXTENSIONS = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+NO_EXTENSIONS = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 _LOCAL_PATH, _LONGHORN = "local-path-provisioner", "/var/lib/longhorn"
 _SECOND_METRIC = 2048  # a default route that DHCP gives another card comes after that of the main card
 _UNREAD = Hardware()
@@ -95,6 +95,11 @@ class Setup:
         return self.address.partition("/")[0]
 
     @property
+    def has_domain(self) -> bool:
+        """See facts/talos#names-with-dots."""
+        return "." in self.name
+
+    @property
     def contract(self) -> str:
         """The version of Talos whose form and defaults the configuration has."""
         return min(self.talos, _CONTRACT, key=minor)
@@ -134,8 +139,11 @@ class Setup:
         if self.time_servers and not sets_time(patched):
             yield _document("TimeSyncConfig", ntp={"servers": [*dict.fromkeys((*self.time_servers, DEFAULT_TIME_SERVER))]})
         resolver: dict[str, Any] = {"nameservers": [{"address": self.nameserver}]} if self.nameserver else {}
-        if self.search_domains and not decides_search_domains(patched):
-            resolver["searchDomains"] = {"domains": [*self.search_domains]}
+        search: dict[str, Any] = {"domains": [*self.search_domains]} if self.search_domains else {}
+        if self.has_domain:  # Talos would search it, which the Pods on K3s did not
+            search["disableDefault"] = True
+        if search and not decides_search_domains(patched):
+            resolver["searchDomains"] = search
         if resolver:
             yield _document("ResolverConfig", **resolver)
         if not any(document.get("kind") == "UserVolumeConfig" and document.get("name") == _LOCAL_PATH for document in patched):
@@ -162,6 +170,8 @@ class Setup:
             yield {"machine": {"kubelet": {"nodeIP": {"validSubnets": [own, "::/0"] if has_ipv6 else [own]}}}}
             if self.role == "controlplane":
                 yield {"cluster": {"etcd": {"advertisedSubnets": [own]}}}
+        if self.has_domain:
+            yield {"machine": {"kubelet": {"registerWithFQDN": True}}}
         yield _document("HostnameConfig", hostname=self.name, auto="off")
         yield from self._links()
 
@@ -186,7 +196,7 @@ class Setup:
 
 def default_installer(version: str, platform: str = "metal") -> str:
     """The image without extensions. talosctl would name that of its own version, which can be a later one than the plan's."""
-    repository = f"factory.talos.dev/{platform}-installer/{_NO_EXTENSIONS}" if minor(version) >= (1, 14) else "ghcr.io/siderolabs/installer"
+    repository = f"factory.talos.dev/{platform}-installer/{NO_EXTENSIONS}" if minor(version) >= (1, 14) else "ghcr.io/siderolabs/installer"
     return f"{repository}:{version}"
 
 

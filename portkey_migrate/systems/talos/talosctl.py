@@ -12,14 +12,14 @@ import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, NotRequired, TypedDict
+from typing import Any, NamedTuple, NotRequired, TypedDict
 from urllib.parse import urlsplit
 
 from portkey_migrate.core.errors import Blocked, SendRefused, Unreachable, Usage
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.hardware import Disk
-from portkey_migrate.core.model.talos_settings import minor
+from portkey_migrate.core.model.talos_settings import host_name, minor
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.ports import NOT_FOUND, CommandResult, RunCommand
 from portkey_migrate.core.text import shell_line
@@ -96,6 +96,7 @@ def _key_paths(lines: Sequence[str]) -> list[str]:
 
 SECRETS, TALOSCONFIG = "secrets.yaml", "talosconfig"
 READ, WRITE = 15.0, 60.0  # seconds
+_PARTITIONS_OF_TALOS = ("META", "STATE", "EPHEMERAL")
 _ETCD_DATA = "/var/lib/etcd"
 _NO_CONNECTION = ("while dialing", "DeadlineExceeded")
 #: Some versions fail so after they have accepted a dry run (facts/talos#a-second-virtual-address).
@@ -130,6 +131,11 @@ class EtcdMember(TypedDict):
 class ServiceStatus(TypedDict):
     state: str
     event: str
+
+
+class Release(NamedTuple):
+    version: str
+    schematic: str  # its ID; "": the image is not from the Image Factory
 
 
 class Talosctl:
@@ -273,6 +279,17 @@ class Talosctl:
         """The platform of the image that a machine was started from, such as metal. With an image for another platform it can be empty."""
         return next((str(metadata.get("platform") or "") for metadata in self._maintenance("platformmetadata", address)), "")
 
+    def release(self, address: str) -> Release:
+        """What a machine in maintenance runs. The Image Factory lists the schematic among the extensions (facts/talos#boards)."""
+        version = next((str(found["version"]) for found in self._maintenance("versions", address, "version")), "")
+        extensions = self._maintenance("extensions", address, "metadata")
+        versions = {value_at(extension, "metadata.name"): value_at(extension, "metadata.version") for extension in extensions}
+        return Release(version, str(versions.get("schematic") or ""))
+
+    def started_from(self, address: str) -> str:
+        """The disk with Talos of a machine in maintenance, such as /dev/mmcblk0; "" if it runs from the ISO."""
+        return next((str(disk["devPath"]) for disk in self._maintenance("systemdisk", address, "devPath")), "")
+
     def time(self, address: str) -> TimeStatus:
         servers = [server for found in self._maintenance("timeservers", address) for server in found.get("timeServers") or ()]
         return {"servers": servers, "synced": any(found.get("synced") for found in self._maintenance("timestatus", address))}
@@ -288,9 +305,9 @@ class Talosctl:
             if disk.get("readonly") or disk.get("cdrom") or is_medium or not is_disk(name, disk.get("transport") or "", size):
                 continue
             model, serial, wwid = (str(disk.get(key) or "").strip() for key in ("model", "serial", "wwid"))
-            found.append(
-                Disk(name=name, size=size, model=model, serial=serial, wwid=wwid, links=tuple(disk.get("symlinks") or ()), content=_content(own))
-            )
+            links = tuple(disk.get("symlinks") or ())
+            has_talos = any(volume.get("partition_label") in _PARTITIONS_OF_TALOS for volume in own)
+            found.append(Disk(name=name, size=size, model=model, serial=serial, wwid=wwid, links=links, content=_content(own), has_talos=has_talos))
         return found
 
     def system_disk(self, address: str) -> str:
@@ -310,10 +327,12 @@ class Talosctl:
         return bool(device)
 
     def members(self, address: str) -> list[EtcdMember]:
+        """Each has the name of its node. etcd itself knows it only up to the first dot (facts/talos#names-with-dots)."""
         what = f"the etcd members of {address}"
+        nodes = {host_name(node): node.name for node in self._plan.nodes.values() if node.becomes == "controlplane"}
         table = self._read(["etcd", "members", *self.access(address)], what)
         with parsing(what, "talosctl", table):
-            return [_member(row) for row in parse_table(table)]
+            return [_member(row, nodes) for row in parse_table(table)]
 
     def discovered(self, address: str) -> list[str]:
         """The names of the machines that this machine's discovery has found, with its own."""
@@ -373,6 +392,7 @@ def _content(volumes: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
     return tuple(file_systems) or (("partitions",) if len(volumes) > 1 else () if volumes else ("not probed",))
 
 
-def _member(row: Mapping[str, str]) -> EtcdMember:
+def _member(row: Mapping[str, str], nodes: Mapping[str, str]) -> EtcdMember:
     addresses = [urlsplit(url).hostname for url in row["PEER URLS"].split(",")]
-    return {"id": row["ID"], "name": row["HOSTNAME"], "learner": {"true": True, "false": False}[row["LEARNER"]], "addresses": addresses}
+    name = nodes.get(row["HOSTNAME"], row["HOSTNAME"])
+    return {"id": row["ID"], "name": name, "learner": {"true": True, "false": False}[row["LEARNER"]], "addresses": addresses}

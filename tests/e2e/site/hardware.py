@@ -27,7 +27,7 @@ class Disk:
     serial: str
     size: int = 256 * GIB
     model: str = "Test SSD"
-    transport: str = "sata"  # or usb
+    transport: str = "sata"  # or usb, or mmc
     wwid: str = ""  # naa.5000c500a1b2c3d4
     format: str = ""  # gpt, or a file system on the whole disk
     label: str = ""
@@ -40,7 +40,7 @@ class Disk:
 
     @property
     def symlinks(self):
-        bus = "usb" if self.transport == "usb" else "ata"
+        bus = "ata" if self.transport == "sata" else self.transport
         links = [f"{bus}-{self.model.replace(' ', '_')}_{self.serial}", *([f"wwn-{self.wwn}"] if self.wwid else [])]
         return [f"/dev/disk/by-id/{link}" for link in links]
 
@@ -60,6 +60,20 @@ def k3s_disk(name="sda"):
         Partition(f"{name}2", 255 * GIB, "ext4", "0b9c6a0e-4f3d-4f0b-9d59-6a1e0c7f2b11", mount="/"),
     ]
     return Disk(name, "S100", wwid="naa.5000c500a1b2c3d4", format="gpt", partitions=partitions)
+
+
+def k3s_card():
+    """The card of a Raspberry Pi, which is sold as one of 64 GB."""
+    partitions = [
+        Partition("mmcblk0p1", GIB // 2, "vfat", "4EF5-6F55", mount="/boot/firmware"),
+        Partition("mmcblk0p2", 58 * GIB, "ext4", "ce208fd3-38a8-424a-87a2-cd44114eb820", mount="/"),
+    ]
+    return Disk("mmcblk0", "0x1b2c3d4e", 63_864_569_856, "SN64G", "mmc", format="gpt", partitions=partitions)
+
+
+def empty_card(size=62_534_975_488):
+    """By default, one of 64 GB from another maker."""
+    return Disk("mmcblk0", "0x5f6a7b8c", size, "SD64G", "mmc")
 
 
 def empty_disk(name="sdb"):

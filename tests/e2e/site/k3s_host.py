@@ -45,8 +45,8 @@ WRAPPERS = {"lsblk": "--sysroot /run/hardware", "findmnt": "--tab-file /run/hard
 
 
 class K3sHost:
-    def __init__(self, machine, disks, cluster=None, *, unit="k3s.service", arguments="server"):
-        """`cluster`: the cluster or node that the unit of K3s starts and stops. `arguments`: those of `k3s` in that unit."""
+    def __init__(self, machine, disks, cluster=None, *, unit="k3s.service", arguments="server", board=""):
+        """`cluster`: the cluster or node that the unit of K3s starts and stops. `arguments`: those of `k3s` in that unit. `board`: its model."""
         self.machine, self.disks = machine, disks
         self.root = machine.folder / "host"  # has the host's etc, run and boot
         self.systemd = Systemd(self.root)
@@ -54,6 +54,8 @@ class K3sHost:
         self._snapshots = []
         self._server = None
         self._write_system()
+        if board:
+            self.answer_as_board(board)
         self._write_keys()
         self._write_k3s_data()
         actions = {"active": cluster.runs, "start": cluster.start, "stop": cluster.stop} if cluster else {}
@@ -75,6 +77,14 @@ class K3sHost:
         self.machine.start("sshd", ["unshare", "--mount", "--uts", FILES / "boot.sh", self.root, self.machine.var, self.machine.name])
         wait_for(f"sshd on {self.machine.name}", lambda: socket.create_connection((self.machine.address, 22)).close() or True)
         self.systemd.boot()
+
+    def answer_as_board(self, model, processor="aarch64"):
+        """From its next start, the machine reports the device tree and the processor of a board."""
+        tree = self.root / "firmware/devicetree/base"
+        tree.mkdir(parents=True, exist_ok=True)
+        (tree / "model").write_text(f"{model}\0")
+        (self.root / "bin/uname").write_text(f'#!/bin/sh\n/usr/bin/uname "$@" | sed s/x86_64/{processor}/g\n')
+        (self.root / "bin/uname").chmod(0o755)
 
     def find_disks(self):
         """Lets lsblk show `disks` as they are now."""

@@ -138,7 +138,7 @@ class Machine(Host):
     def add_card(self, address, switch="storage"):
         """The operator's computer has no address on the switch `storage`."""
         number = len(self.cards)
-        card = Card(f"02:00:00:00:{number:02x}:{int(self.address.rpartition('.')[2]):02x}", switch, f"{self.name}{number or ''}")
+        card = Card(f"02:00:00:00:{number:02x}:{int(self.address.rpartition('.')[2]):02x}", switch, f"{self.name.partition('.')[0]}{number or ''}")
         card.plug_in(f"eth{number}", self._keeper)
         ip(self.enter, f"address add {address} dev eth{number}", f"link set eth{number} up")
         self.cards.append(card)

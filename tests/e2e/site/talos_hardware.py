@@ -52,4 +52,6 @@ def _volumes(disks):
     for disk in disks:
         for volume in (disk, *disk.partitions):
             place = {"type": "disk"} if volume is disk else {"type": "partition", "parent_dev_path": f"/dev/{disk.name}", "uuid": volume.uuid}
+            if volume.format == "talosmeta":
+                place["partition_label"] = "META"
             yield {"dev_path": f"/dev/{volume.name}", "name": volume.format, "label": volume.label, "size": volume.size, **place}

@@ -23,6 +23,7 @@ class TalosMachine:
         self.has_permanent_mac = True
         self.finds_installer = lambda: True  # asked for each configuration. Without it, Talos restarts in maintenance, and no disk changes
         self.system_disk = None  # on which Talos is installed
+        self.is_configured = False
         self.starts = 0
         self.talosctl = talos_hardware.talosctl(machine.folder.parent)
         self._container = TalosContainer(machine)
@@ -32,7 +33,7 @@ class TalosMachine:
 
     @property
     def runs(self):
-        return self.system_disk is not None and self._container.runs
+        return self.is_configured and self._container.runs
 
     @property
     def enter(self):
@@ -40,15 +41,36 @@ class TalosMachine:
 
     def start_from_iso(self):
         """Starts Talos in maintenance, at the address that the machine had. After an installation it restarts from its disk."""
-        self._start_in_maintenance()
+        self._forget_installation()
+        self.switch_on()
+
+    def write_card(self, card, schematic):
+        """Gives a board a card with the image of this schematic. Talos itself reads that, from where the Image Factory puts it."""
+        self._forget_installation()
+        layer = {"image": "0.sqsh", "metadata": {"name": "schematic", "version": schematic, "author": "Image Factory"}}
+        self._container.disk.mkdir()
+        (self._container.disk / "extensions.yaml").write_text(yaml.safe_dump({"layers": [layer]}))
+        card.format = "gpt"
+        card.partitions = hardware.talos_partitions(card)[:2]
+        self.disks = [card, *(disk for disk in self.disks if disk.name != card.name)]
+        self.system_disk = card
+
+    def switch_on(self):
+        ip([], *(f"link set {card.port} down" for card in self.machine.cards))
+        talos_hardware.describe(self)
+        if self.is_configured:
+            self._start_from_disk()
+        else:
+            self._start_in_maintenance()
         self._power = Repeated(self._restart_when_due, 0.2)
         wait_for(f"Talos on {self.machine.name}", self._listens)
 
-    def _start_in_maintenance(self):
+    def _forget_installation(self):
         shutil.rmtree(self._container.disk)
         self.system_disk = None
-        ip([], *(f"link set {card.port} down" for card in self.machine.cards))
-        talos_hardware.describe(self)
+        self.is_configured = False
+
+    def _start_in_maintenance(self):
         lease = (f"address add {self.machine.address}/24 dev eth0", "link set eth0 up", f"route add default via {COMPUTER}")
         self._container.start("unnamed", {f"eth{number}": card for number, card in enumerate(self.machine.cards)}, lease)
 
@@ -73,15 +95,19 @@ class TalosMachine:
         return [document for document in yaml.safe_load_all(self._configuration.read_text()) if document.get("kind") == kind]
 
     def _restart_when_due(self):
-        if self.system_disk is None and self._configuration.exists():
+        if not self.is_configured and self._configuration.exists():
             time.sleep(1)  # the installer takes longer than the reply to `apply-config`
             self._container.stop()
-            if self.finds_installer():
+            if self.system_disk is not None:  # a board needs no installer. It restarts only for its names
+                shutil.rmtree(self.var)
+                self._start_from_disk()
+            elif self.finds_installer():
                 self._install()
                 self._start_from_disk()
             else:
+                self._forget_installation()
                 self._start_in_maintenance()
-        elif self.system_disk is not None and not self._container.runs:
+        elif self.is_configured and not self._container.runs:
             self._container.stop()
             self._start_from_disk()
 
@@ -104,5 +130,6 @@ class TalosMachine:
             next((alias["name"] for alias in aliases if card.mac in alias["selector"]["match"]), f"eth{number}"): card
             for number, card in enumerate(self.machine.cards)
         }
+        self.is_configured = True
         self.starts += 1
         self._container.start(self.documents("HostnameConfig")[0].get("hostname", self.machine.name), cards)

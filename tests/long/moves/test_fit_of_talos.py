@@ -72,7 +72,7 @@ def test_size_of_a_claim_warns_and_that_of_its_export_blocks(tmp_path):
     ("printed", "text"),
     [
         ({"registries": "/etc/rancher/k3s/registries.yaml:configs: {ghcr.io: {auth: {password: kept-secret}}}"}, "RegistryAuthConfig named ghcr.io"),
-        ({"board": "aarch64\n\nRaspberry Pi 4 Model B Rev 1.4\n"}, "cannot be installed from the Talos ISO"),
+        ({"board": "aarch64\n\nRaspberry Pi 4 Model B Rev 1.4\n"}, "board: rpi_generic"),
         ({"timedatectl": "NTPSynchronized=yes\nNTP=192.168.1.10\n"}, "gets the time only from 192.168.1.10"),
     ],
 )

@@ -381,9 +381,9 @@ def test_check_without_a_node_does_not_claim_that_it_is_converted(home: Home, id
 @pytest.mark.parametrize(
     ("printed", "vm", "verdict", "text"),
     [
-        ("bios\naarch64\n\nRaspberry Pi 4 Model B\n", 0, "block", "migrate init --target-context"),
+        ("bios\naarch64\n\nRaspberry Pi 4 Model B\n", 0, "block", "board: rpi_generic"),
         ("uefi\naarch64\n\nRadxa ROCK 5B\n", 0, "block", "Radxa ROCK 5B"),
-        ("bios\narmv7l\n\n\n", 0, "block", "by hand"),
+        ("bios\narmv7l\n\n\n", 0, "block", "retire it"),
         ("uefi\nriscv64\n\n\n", 0, "block", "is riscv64"),
         ("bios\nx86_64\n\n\n", 0, "block", "without SSE4.2"),
         ("bios\nx86_64\n\n\n", 104, "ok", "is amd64"),

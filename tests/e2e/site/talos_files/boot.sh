@@ -35,6 +35,7 @@ hostname "$2" # the election for a virtual address tells machines apart by it
 cp -a etc run/etc # Talos covers /etc with an overlay, which would hide a file that is mounted into it
 mount --bind run/etc etc
 hostname >etc/hostname
+if [ -e $disk/extensions.yaml ]; then cat $disk/extensions.yaml >etc/extensions.yaml; fi
 echo "nameserver $1" >etc/resolv.conf
 
 # Talos writes these even in container mode. The kernel refuses that, so they become plain files.

@@ -1,0 +1,139 @@
+"""The new card of a board: the image that its owner writes, and whether the board has started from it (facts/talos#boards).
+
+Talos counts as installed on that card, so no installer runs that would correct its version or its extensions.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.model import Node, Plan
+from portkey_migrate.core.model.boards import BOARDS, board_of
+from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, ON_MACHINE, OWNER_CAN_MEND, CheckResult, block, ok, warn
+from portkey_migrate.core.sizes import GIB
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.talos.configuration import NO_EXTENSIONS, installer_of
+from portkey_migrate.systems.talos.talosctl import Release
+
+_INSTALLER = re.compile(r"(?P<factory>[\w.:-]+)/(metal-)?installer/(?P<schematic>[0-9a-f]{64}):(?P<version>v\d+\.\d+\.\d+[\w.-]*)(@\S+)?")
+_GB = 10**9
+#: Cards that are sold with the same size differ, and an owner writes `disk: 64` for one of 64 GB, which is 7 % less.
+_TOLERANCE = 0.88
+#: For a board that starts from the network, and so has no disk to compare with.
+_USUAL_CARD = 32 * _GB
+_PAGE = "docs/reference/machines.md#boards"
+
+
+class Image(NamedTuple):
+    """What the Image Factory builds for a card. It belongs to the node's installer, with which Talos is upgraded later."""
+
+    factory: str
+    release: Release
+
+    @property
+    def url(self) -> str:
+        return f"https://{self.factory}/image/{self.release.schematic}/{self.release.version}/metal-arm64.raw.xz"
+
+
+def image_of(node: Node, plan: Plan) -> Image:
+    """Raises `Blocked` if the node's installer cannot have its overlay."""
+    board = BOARDS[node.board]
+    installer = installer_of(node, plan).image
+    found = _INSTALLER.fullmatch(installer)
+    fix = Fix(
+        f"choose the {board.title} and your extensions on factory.talos.dev, and set for {node.name} in {node.config or 'phases/migration.yaml'}",
+        f"{'image' if node.config else 'installer'}: factory.talos.dev/metal-installer/ID:{plan.target.facts.get('talos', 'VERSION')}",
+    )
+    if found is None or found["schematic"] == NO_EXTENSIONS:
+        raise Blocked(f"{node.name} needs an installer of the Image Factory with the overlay {board.overlay}", fix=fix)
+    for other in plan.nodes.values():
+        if other.board != node.board and found["schematic"] in installer_of(other, plan).image:
+            raise Blocked(f"{node.name} and {other.name} are different kinds of machines, so each needs an installer of its own", fix=fix)
+    if _numbers(found["version"]) < _numbers(board.since):
+        why = f"Talos {found['version']} has no overlay for the {board.title} {node.name}"
+        raise Blocked(why, fix=Fix(f"set {board.since} or later in `talos` and `installer` of phases/migration.yaml"))
+    return Image(found["factory"], Release(found["version"], found["schematic"]))
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)[:3]]
+
+
+def least_size(node: Node, hardware: Hardware) -> int:
+    """The bytes that the new card has to have, in whole GB. The checks of room count on them."""
+    planned = node.machine.disk * GIB or max((disk.size for disk in hardware.disks if disk.has_k3s), default=_USUAL_CARD)
+    return math.floor(planned * _TOLERANCE / _GB) * _GB
+
+
+def disk_with_at_least(gib: int) -> int:
+    """The value of `disk` whose `least_size` has this many GiB."""
+    return math.ceil((gib + 1) / _TOLERANCE)
+
+
+def how_to_write(node: Node, image: Image) -> list[Fix]:
+    return [
+        Fix(to_copy=shell_line(["curl", "-fLo", f"talos-{node.board}.raw.xz", image.url])),
+        Fix("write that file with Raspberry Pi Imager (Use custom) or balenaEtcher. Never write it to the card with K3s, which is the way back"),
+    ]
+
+
+# ---- while K3s runs ----
+
+
+def compare_model(node: Node, model: str) -> CheckResult:
+    """Whether the plan has the overlay for this model. An unknown one is the owner's decision, since vendors rename their boards."""
+    board = board_of(model)
+    named = model or "an ARM machine without UEFI"
+    if board is not None and board.overlay != node.board:
+        why = f"{node.name} is a {named}, which needs Talos with the overlay {board.overlay} on a new card"
+        return block(why, Fix(f"set for {node.name} in phases/migration.yaml", f"board: {board.overlay}"), cluster="source")
+    if not node.board:
+        fix = f"retire it, or set its `board` if Talos knows it by another name: {_PAGE}"
+        return block(f"Talos has no overlay for {node.name} ({named})", fix, cluster="source")
+    if board is None:
+        return warn(f"{node.name} ({named}) starts Talos only if it is a {BOARDS[node.board].title}, as the plan says", cluster="source")
+    return ok(f"{node.name} is a {named}", cluster="source")
+
+
+def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
+    """What the owner has to do before anything stops."""
+    image = image_of(node, plan)
+    card = f"a new card or disk of at least {least_size(node, hardware) // _GB} GB"
+    statement = f"First write Talos for {node.name} to {card}, for example with Raspberry Pi Imager: `{how_to_write(node, image)[0].to_copy}`."
+    values = {ON_MACHINE: node.name, FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True}
+    return warn(f"have {card} with Talos ready", how_to_write(node, image), **values)
+
+
+# ---- in maintenance ----
+
+
+def compare_release(node: Node, plan: Plan, running: Release) -> CheckResult:
+    image = image_of(node, plan)
+    wanted = image.release
+    if running.version != wanted.version:
+        why = f"the card of {node.name} has Talos {running.version}, and the plan has {wanted.version}"
+    elif running.schematic != wanted.schematic:
+        why = f"the card of {node.name} has the schematic {running.schematic[:12] or 'none'}, and the plan has {wanted.schematic[:12]}"
+    else:
+        return ok(f"the card has Talos {wanted.version} with the plan's schematic", cluster="talos")
+    return block(why, [*how_to_write(node, image), f"start {node.name} from it"], cluster="talos", **{OWNER_CAN_MEND: True})
+
+
+def new_card(node: Node, old: Hardware, disks: Sequence[Disk], system_disk: str) -> Disk:
+    """The disk on which Talos will keep its data. `disks`, `system_disk`: as Talos reports them. Raises `Blocked` unless it is the planned one."""
+    card = next((disk for disk in disks if disk.name == system_disk), None)
+    if card is None:  # with a configuration, the installer would run and erase a disk
+        raise Blocked(f"{node.name} has not started from a card or disk with Talos", fix=Fix(f"write the board's image, and not an ISO: {_PAGE}"))
+    if other := next((disk for disk in disks if disk.has_talos and disk is not card), None):
+        why = f"{node.name} has Talos on {card} and on {other}, and could use the wrong one"
+        raise Blocked(why, fix=Fix(f"switch {node.name} off, disconnect the one that you have not just written, and start it again"))
+    if card.size < (least := least_size(node, old)):
+        fix = Fix(f"use a larger one. If your data fits on this one, set for {node.name} in phases/migration.yaml", f"disk: {card.size // GIB}")
+        raise Blocked(f"{node.name} has started from {card}, and the plan counts on at least {least // _GB} GB", fix=fix)
+    return card

@@ -1,0 +1,93 @@
+"""The overlays of boards, the image for a card, and names with dots. `tests/e2e/test_boards.py` compares a card on real Talos."""
+
+import pytest
+
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.items import Confirm, Question
+from portkey_migrate.core.model import Cluster, MachineSettings, Node, NodeInventory, Plan
+from portkey_migrate.core.model.boards import board_of
+from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.model.talos_settings import plan_problems
+from portkey_migrate.core.sizes import GIB
+from portkey_migrate.machines import recipes
+from portkey_migrate.machines.talos import boards
+from portkey_migrate.machines.talos.steps import ReplaceK3s
+
+INSTALLER = f"factory.talos.dev/metal-installer/{'a' * 64}:v1.14.1"
+OLD = Hardware(disks=(Disk("/dev/mmcblk0", 63_864_569_856, has_k3s=True), Disk("/dev/sda", 10**12)))
+
+
+def node(name="pi", board="rpi_5", installer=INSTALLER, disk=0):
+    return Node(name, 0, "controlplane", board=board, machine=MachineSettings(installer=installer, disk=disk))
+
+
+def plan_with(*nodes):
+    target = Cluster("talos", facts={"talos": "v1.14.1"})
+    return Plan("home", "UTC", Cluster("k3s"), target, {entry.name: entry for entry in nodes}, {}, {}, (), {}, "", "")
+
+
+@pytest.mark.parametrize(
+    ("model", "overlay"),
+    [
+        ("Raspberry Pi 3 Model B Rev 1.2", "rpi_generic"),
+        ("Raspberry Pi Compute Module 4 Rev 1.1", "rpi_generic"),
+        ("Raspberry Pi 5 Model B Rev 1.0", "rpi_5"),
+        ("Radxa ROCK 5B", "rock5b"),
+        ("Radxa ROCK 5B+", "rock5b-plus"),
+        ("Radxa ROCK Pi 4B plus", "rockpi4"),
+        ("Radxa ROCK 3A", None),
+        ("Raspberry Pi Zero 2 W Rev 1.0", None),
+    ],
+)
+def test_model_has_its_overlay(model, overlay):
+    assert getattr(board_of(model), "overlay", None) == overlay
+
+
+@pytest.mark.parametrize(("model", "verdict"), [("Raspberry Pi 5 Model B", "ok"), ("Raspberry Pi 4 Model B", "block"), ("Carrier X", "warn")])
+def test_model_is_compared_with_the_plan(model, verdict):
+    assert boards.compare_model(node(), model).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("nodes", "why"),
+    [
+        ([node(installer="")], "with the overlay rpi_5"),
+        ([node(installer="ghcr.io/siderolabs/installer:v1.14.1")], "with the overlay rpi_5"),
+        ([node(), node("pc", board="")], "an installer of its own"),
+        ([node(installer=INSTALLER.replace("14.1", "12.2"))], "has no overlay"),
+    ],
+)
+def test_installer_that_cannot_have_the_overlay_is_refused(nodes, why):
+    with pytest.raises(Blocked, match=why):
+        boards.image_of(nodes[0], plan_with(*nodes))
+
+
+def test_board_that_runs_an_iso_gets_no_configuration():
+    with pytest.raises(Blocked, match="has not started from a card"):
+        boards.new_card(node(), OLD, OLD.disks, "")
+
+
+@pytest.mark.parametrize("disk", [0, 64])
+def test_card_of_the_same_nominal_size_is_enough(disk):
+    assert 32 * 10**9 < boards.least_size(node(disk=disk), OLD) < 62 * 10**9
+
+
+@pytest.mark.parametrize("gib", [10, 30, 250, 2000])
+def test_proposed_size_holds_the_data(gib):
+    assert boards.least_size(node(disk=boards.disk_with_at_least(gib)), OLD) >= gib * GIB
+
+
+@pytest.mark.parametrize("method", [recipes.CONVERT, recipes.CONVERT_STOPPED])
+def test_conversion_of_a_board_erases_nothing(method):
+    machine = NodeInventory("pi", "192.168.1.5", server=True, hardware=OLD)
+    for items in (*method.forward(node(), machine).values(), *method.back(node(), machine).values()):
+        assert not any(isinstance(item, ReplaceK3s) for item in items)
+        questions = " ".join(item.question for item in items if isinstance(item, (Confirm, Question)))
+        assert "erase" not in questions
+        assert "ISO" not in questions
+
+
+def test_control_planes_need_different_host_names():
+    first = node("k3s.attic.lan")
+    assert plan_problems(plan_with(first, node("nuc.attic.lan")), first) == []
+    assert "only one can become a control plane" in plan_problems(plan_with(first, node("k3s.shed.lan")), first)[0]

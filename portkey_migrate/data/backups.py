@@ -1,4 +1,4 @@
-"""The app's backups: recent, not empty, more than one, and written by one ReplicationSource."""
+"""The app's backups by VolSync: not empty, more than one, and written by one ReplicationSource."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import HOUR, MINUTE, shell_word
+from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
 
 KEEPS = 3
@@ -43,14 +43,12 @@ _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
 _DAILY = "@daily"  # assumed for a ReplicationSource without a schedule that is understood
 _HOURS = {"y": 365 * 24, "m": 28 * 24, "d": 24, "h": 1}  # at least, in each unit of restic's durations
 _RETAIN = FileEdit("commit to its values", 'replicationSource: {retain: {last: "3", daily: 7, weekly: 4}}')
-_NEVER_BACKED_UP = "no backup by VolSync was found, and a move does not replace one"
-_BACK_UP = FileEdit("back up its data with your own tool, or commit a ReplicationSource of VolSync for it")
 _REPOSITORY = "RESTIC_REPOSITORY"
 _OTHER_MOVER = "its mover is not restic"
 _FIRST_SYNC_WITHIN = 600.0  # seconds after the creation of a ReplicationSource (facts/volsync#first-sync)
 
 
-def _of_each_backup(check_one: Callable[[Context, Ref, Mapping[str, Any]], CheckResult]) -> CheckFunction:
+def of_each_backup(check_one: Callable[[Context, Ref, Mapping[str, Any]], CheckResult]) -> CheckFunction:
     """Makes a check of an app from that of one ReplicationSource on the source. If the app has none, only `backup-is-fresh` warns of that."""
 
     def check_if_there(context: Context, ref: Ref) -> CheckResult:
@@ -71,49 +69,11 @@ def _backups(context: Context, side: str) -> list[Ref]:
     return [Ref(side, "ReplicationSource", *name.split("/")) for name in inventory_of(context).backups]
 
 
-@check(confirms="scheduled-backup:source",
-    data=WITH_DATA, scenario="backup-31h-old", reads=("source",), sources="facts/volsync#failed-runs"
-)  # fmt: skip
-def backup_is_fresh(context: Context) -> CheckResult:
-    """The newest finished backup of the source is so recent that at most one scheduled run was missed since."""
-    if not inventory_of(context).backups:
-        return warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="source")
-    return _is_fresh(context)
-
-
-@_of_each_backup
-def _is_fresh(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
-    ended = value_at(source, "status.lastSyncTime")
-    schedule = str(value_at(source, "spec.trigger.schedule") or "")
-    limit = _oldest_allowed(schedule, datetime.fromisoformat(str(ended)) if ended else context.now())
-    fix = Fix("see the log of its mover Pod, and its status", f"kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml")
-    if not ended:
-        return block("no backup has finished yet", fix, value="never", threshold=_in_hours(limit), cluster="source")
-    age = context.now() - datetime.fromisoformat(str(ended))
-    values = {"value": _in_hours(age), "threshold": _in_hours(limit), "schedule": schedule, "ended": str(ended), "cluster": "source"}
-    if age > limit:
-        return block(f"the newest backup is {_in_hours(age)} old (limit {_in_hours(limit)}, schedule {schedule or 'none'})", fix, **values)
-    return ok(f"{_in_hours(age)} old, limit {_in_hours(limit)}", **values)
-
-
-def _oldest_allowed(schedule: str, ended: datetime) -> timedelta:
-    """The age of a backup at which the second run after it should have ended. That run gets as much time as this backup took after its own start."""
-    following, previous = scheduled_runs(schedule, ended, 2), scheduled_runs(schedule, ended + timedelta(seconds=1), 1, before=True)
-    if not following or not previous:
-        return timedelta(days=2)
-    first, second = following
-    return second - ended + min(ended - previous[0], second - first)
-
-
-def _in_hours(time: timedelta) -> str:
-    return text.duration(time.total_seconds(), largest=HOUR, smallest=MINUTE)
-
-
 @check(confirms="backed-up:source",
     data=WITH_DATA, scenario="backup-empty-but-successful", when="between", reads=("source",), timeout=1800.0,
     sources="facts/volsync#success-without-data, facts/volsync#log-in-the-status",
 )  # fmt: skip
-@_of_each_backup
+@of_each_backup
 def backup_is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """The newest backup of the source saved a snapshot. VolSync also reports success for an empty backup."""
     status = value_at(source, "status") or {}
@@ -148,7 +108,7 @@ def _status_values(status: Mapping[str, Any]) -> dict[str, Any]:
 
 
 @check(data=WITH_DATA, scenario="retain-missing", reads=("source",), sources="facts/volsync#retention")
-@_of_each_backup
+@of_each_backup
 def backup_keeps_three(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """The ReplicationSource keeps at least three backups. Without `retain`, restic keeps only the last one, which can be empty."""
     return keeps_enough(source, context.now()) if uses_restic(source) else skip(_OTHER_MOVER)
@@ -180,7 +140,7 @@ def _kept_within(duration: str, schedule: str, now: datetime) -> int:
     reads=("source",),
     sources="facts/volsync#trigger-during-a-sync",
 )
-@_of_each_backup
+@of_each_backup
 def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """No backup of the app is running. VolSync would report the running backup as the one that the move requests."""
     free, reason = is_idle(source)
@@ -195,7 +155,7 @@ def volsync_is_idle(context: Context, ref: Ref, source: Mapping[str, Any]) -> Ch
 
 
 @check(data=WITH_DATA, scenario="repository-shared", sources="facts/volsync#one-writer-per-repository")
-@_of_each_backup
+@of_each_backup
 def restic_has_one_writer(context: Context, ref: Ref, source: Mapping[str, Any]) -> CheckResult:
     """On neither cluster does another ReplicationSource of its namespace write to the app's repository: each would prune the other."""
     if not uses_restic(source):
@@ -277,7 +237,7 @@ def _pairs(context: Context) -> Iterator[tuple[str, str, str]]:
 def target_backup_is_real(context: Context) -> CheckResult:
     """The first backup of each claim on the target finished and saved a snapshot."""
     results = (_target_is_real(context, ref) for ref in _backups(context, "target"))
-    return first_problem(results, none=warn(_NEVER_BACKED_UP, _BACK_UP, value="none", cluster="target"))
+    return first_problem(results, none=warn("the app has no ReplicationSource", value="none", cluster="target"))
 
 
 def _target_is_real(context: Context, ref: Ref) -> CheckResult:

@@ -153,7 +153,7 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     assert home.faults() == []
 
     report = " ".join((home.folder / "state/closing-report.md").read_text().split())
-    for warning in ("No second copy of Talos", "no backup by VolSync was found: "):
+    for warning in ("No second copy of Talos", "no current backup by VolSync"):
         assert (warning in ending, warning in report) == (True, True)
     assert "none was changed" in home.migrate("talos")
     assert_that_the_owner_can_go_on_without_migrate(home, machine, spare_machine)

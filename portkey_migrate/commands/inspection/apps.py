@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
-from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.assignment.objects import ClusterObjects, labels_of
 from portkey_migrate.apps.assignment.selection import Selecting, selectors_by_name
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.network.routes import Backend, rules_of
@@ -15,6 +15,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Selector, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.plan.secrets import hide
+from portkey_migrate.data.backup_tools.tools import coverage_by_claim
 from portkey_migrate.data.discovery import Mount, pod_specs, volume_of
 from portkey_migrate.traffic.addresses.pools import Manifest, can_move, external_ips
 
@@ -67,10 +68,12 @@ def describe_apps(assignment: Assignment, mounts: Sequence[Mount], gitops: str) 
     """All apps of an assignment, by name. `gitops`: the product on K3s."""
     selecting = Selecting(assignment.index, assignment.platform, gitops)
     mounts_by_app = grouped((name, mount) for mount in mounts for name in mount.apps)
-    return [_describe(app, assignment, mounts_by_app.get(name, ()), selecting) for name, app in assignment.apps.items()]
+    by_claim = coverage_by_claim(ClusterObjects(assignment.objects.values(), {}, {}))
+    saved = {claim for claim, coverages in by_claim.items() if any(coverage.last for coverage in coverages)}
+    return [_describe(app, assignment, mounts_by_app.get(name, ()), selecting, saved) for name, app in assignment.apps.items()]
 
 
-def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting) -> FoundApp:
+def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], selecting: Selecting, saved: Collection[str]) -> FoundApp:
     called = (assignment.places[service].apps for workload in app.workloads for service in assignment.calls_of(workload))
     addresses = (address for key in app.of_kind("Service") for address in _addresses(assignment.objects[key]))
     own_services = [key for key in app.owned if key.kind == "Service"]
@@ -78,7 +81,7 @@ def _describe(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount],
         name=app.name,
         workloads=app.workloads,
         select=selecting.selectors_for(app.name, app.workloads) if app.workloads else selectors_by_name(app.named),
-        claims=tuple(_claims(app, assignment, mounts)),
+        claims=tuple(_claims(app, assignment, mounts, saved)),
         folders=tuple(mount.name for mount in mounts if mount.key == "hostPath"),
         hosts=dict(_hosts(app, assignment)),
         calls=tuple(sorted({name for apps in called if app.name not in apps for name in apps})),
@@ -93,14 +96,13 @@ def _addresses(service: Manifest) -> list[str]:
     return [*published_addresses(service), *external_ips(service)]
 
 
-def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount]) -> Iterator[Claim]:
+def _claims(app: AssignedApp, assignment: Assignment, mounts: Sequence[Mount], saved: Collection[str]) -> Iterator[Claim]:
     by_name = {mount.name: mount for mount in mounts}
     for key in app.claims:
         mount = by_name[f"{key.namespace}/{key.name}"]
         deletes = value_at(volume_of(assignment, key), "spec.persistentVolumeReclaimPolicy") == "Delete"
-        backed_up = any(companion.kind == "ReplicationSource" for companion in assignment.companions_of(key))
         if mount.storage:
-            yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, backed_up, mount.way)
+            yield Claim(key.namespace, key.name, mount.storage, mount.size, mount.node, deletes, mount.name in saved, mount.way)
 
 
 def _hosts(app: AssignedApp, assignment: Assignment) -> Iterator[tuple[str, str | None]]:

@@ -108,6 +108,8 @@ ROLE = (
     Rule((*_READ, "create", "delete"), ("snapshot.storage.k8s.io",), ("volumesnapshots",)),
     Rule(_READ, ("storage.k8s.io",), ("storageclasses", "volumeattachments")),
     Rule((*_READ, "patch", "delete"), ("volsync.backube",), ("replicationsources",)),
+    Rule(_READ, ("longhorn.io",), ("backups", "backuptargets", "recurringjobs", "volumes")),
+    Rule(_READ, ("velero.io",), ("backups", "datauploads", "podvolumebackups", "schedules")),
 )
 #: Every user can also ask for its own permissions (kubernetes.io, "Default roles": system:basic-user). A fence that is a quota needs a
 #: PriorityClass, and a move that an earlier release has begun changes Ingresses. A plan of `migrate init` copies AppProjects.

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.assignment.objects import read_cluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError
-from portkey_migrate.core.model import AppInventory, value_at
+from portkey_migrate.core.model import AppInventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.backup_tools.tools import ANY_TOOL, coverage_by_claim, unread_kinds
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.talos.api import talos_of
 
@@ -32,20 +33,23 @@ def _secrets(context: Context) -> Iterator[str]:
 
 
 def _apps_without_backup(context: Context) -> Iterator[str]:
-    """`migrate` knows only the backups of VolSync. One counts if it has run on Talos, and will run again by itself."""
+    """A backup counts if Talos has made it recently, and will make the next one by itself."""
+    cluster = read_cluster(context, "target")
     backed_up = {
-        (source["metadata"]["namespace"], value_at(source, "spec.sourcePVC"))
-        for source in readable(context, "target", "ReplicationSource") or ()
-        if value_at(source, "status.lastSyncTime") and not value_at(source, "spec.paused") and not value_at(source, "spec.trigger.manual")
+        claim
+        for claim, coverages in coverage_by_claim(cluster).items()
+        if any(coverage.schedules and coverage.is_fresh(context.now(), context.plan.timezone) for coverage in coverages)
     }
     apps = [
         name
         for name in context.plan.apps
         if isinstance(inventory := context.migration.recorded(f"app/{name}"), AppInventory)
-        if inventory.replicated or any((volume.namespace, volume.claim) not in backed_up for volume in inventory.volumes if not volume.share)
+        if inventory.replicated or any(f"{volume.namespace}/{volume.claim}" not in backed_up for volume in inventory.volumes if not volume.share)
     ]
     if apps:
-        yield f"These apps have data for which no backup by VolSync was found: {listed(apps, _SHOWN)}. Make sure that something else backs it up"
+        unread = unread_kinds(cluster)
+        advice = f"Talos does not list {listed(unread)}: apply the roles that `migrate roles` prints" if unread else "See docs/reference/backups.md"
+        yield f"On Talos, no current backup by {ANY_TOOL} was found for data of {listed(apps, _SHOWN)}. {advice}"
 
 
 def _replicas(context: Context) -> Iterator[str]:

@@ -11,7 +11,7 @@ from portkey_migrate.moves.registry import check_by_id
 
 def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-01-09T12:00", retain=None):
     source = {"spec": {"trigger": {"schedule": schedule}, "restic": {"retain": retain}}, "status": {"lastSyncTime": f"{ended}:00Z"}}
-    inventory = SimpleNamespace(backups=("notes/notes",))
+    inventory = SimpleNamespace(backups=("notes/notes",), volumes=(), replicated=())
     context = SimpleNamespace(inventory=inventory, get=lambda _: Observation(source), now=lambda: datetime.fromisoformat(f"{now}Z"))
     return check_by_id(check).run(context).verdict
 
@@ -29,6 +29,7 @@ def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-
         ("CRON_TZ=Asia/Dubai 0 3 * * 0", "2026-01-03T23:01", "2026-01-17T23:00", "2026-01-17T23:02"),
         ("0 3 1 */3 *", "2026-01-01T03:01", "2026-03-30T00:00", "2026-07-01T03:02"),
         ("0 3 */10 * 1", "2026-01-01T03:01", "2026-01-10T00:00", "2026-01-11T03:02"),  # the 1st, 11th and 21st, and each Monday
+        ("@every 72h", "2026-01-01T03:01", "2026-01-07T03:00", "2026-01-07T03:02"),
         ("0 3 ? * *", "2026-01-09T03:01", "2026-01-11T03:00", "2026-01-11T03:02"),
     ],
 )

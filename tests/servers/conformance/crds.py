@@ -12,7 +12,7 @@ _ANY_OBJECT: dict[str, Any] = {"type": "object", "x-kubernetes-preserve-unknown-
 _OPERATION = {**_ANY_OBJECT, "properties": {"sync": _ANY_OBJECT}}
 
 
-def _definition(kind: str, group: str, version: str, *, status: bool, required: tuple[str, ...] = (), **properties: Any) -> dict[str, Any]:
+def definition_of(kind: str, group: str, version: str, *, status: bool, required: tuple[str, ...] = (), **properties: Any) -> dict[str, Any]:
     plural = kind.lower() + "s"
     schema = {
         "type": "object",
@@ -36,6 +36,6 @@ def _definition(kind: str, group: str, version: str, *, status: bool, required: 
 
 
 DEFINITIONS = (
-    _definition("Application", "argoproj.io", "v1alpha1", status=False, required=("spec",), operation=_OPERATION),
-    _definition("ReplicationSource", "volsync.backube", "v1alpha1", status=True),
+    definition_of("Application", "argoproj.io", "v1alpha1", status=False, required=("spec",), operation=_OPERATION),
+    definition_of("ReplicationSource", "volsync.backube", "v1alpha1", status=True),
 )

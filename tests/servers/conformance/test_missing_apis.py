@@ -126,5 +126,5 @@ def test_app_with_data_is_reported_as_never_backed_up_without_volsync(environmen
     earlier = [writes(cluster) for cluster in clusters]
     results = run_migrate(home, "app/vaultwarden", "preflight", "plan")
     assert {verb: result.returncode for verb, result in results.items()} == {"preflight": 3, "plan": 0}, results
-    assert "no backup by VolSync was found" in results["preflight"].stdout
+    assert "no backup by VolSync, Longhorn or Velero was found" in results["preflight"].stdout
     assert [writes(cluster) for cluster in clusters] == earlier

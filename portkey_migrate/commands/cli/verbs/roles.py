@@ -39,6 +39,7 @@ def command(side: str | None, shared: run_command.SharedOptions) -> None:
 def _roles(viewer: Viewer) -> Roles:
     from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
     from portkey_migrate.commands.session import needed_calls
+    from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
     from portkey_migrate.moves.readiness import permissions
     from portkey_migrate.systems.ceph import capabilities
     from portkey_migrate.systems.kube.cluster_role import ALL_KINDS, cluster_role, further_rules, with_journal_copy, with_lease
@@ -50,6 +51,7 @@ def _roles(viewer: Viewer) -> Roles:
     listed |= {permissions.Permission(verb, ref.system, ref.kind) for verb, ref in calls if ref.system in permissions.SIDES}
     listed.add(permissions.Permission("list", "source", ALL_KINDS))  # to find the objects of each app, and for an export
     listed |= {permissions.Permission("list", "target", kind) for kind in (CLUSTER_ISSUER, SECRET_STORE)}  # `settings-are-on-target` warns without it
+    listed |= {permissions.Permission("list", "target", kind) for kind in BACKUP_KINDS}  # `migrate finish` warns without it
     # Only its definition tells a cluster without VolSync from one that is starting.
     listed |= {permissions.Permission("get", side, "CustomResourceDefinition") for side in permissions.SIDES}
     required = {permission for permission in listed if not permission.without_it}

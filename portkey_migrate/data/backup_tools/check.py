@@ -1,0 +1,132 @@
+"""Whether the data of an app has a recent backup on K3s."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from datetime import timedelta
+
+from portkey_migrate.apps.assignment.objects import Object, read_cluster
+from portkey_migrate.core import text
+from portkey_migrate.core.checks import WITH_DATA, check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.model import AppInventory, Ref
+from portkey_migrate.core.model.losses import EDITION_3
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn, worst_of
+from portkey_migrate.core.plan.secrets import hide
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line, shell_word
+from portkey_migrate.data.backup_tools.coverage import Coverage
+from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, unread_kinds
+from portkey_migrate.data.backup_tools.volsync import coverage_by
+from portkey_migrate.data.backups import of_each_backup
+from portkey_migrate.systems.kube import kube_of
+
+_NONE_FOUND = f"no backup by {ANY_TOOL} was found"
+_BACK_UP = FileEdit("back up its data, because a move does not replace that: docs/reference/backups.md")
+
+
+@check(
+    confirms="scheduled-backup:source",
+    data=WITH_DATA,
+    scenario="backup-31h-old",
+    reads=("source",),
+    sources="facts/volsync#failed-runs, facts/longhorn#backups, facts/velero#data-of-a-claim",
+)
+def backup_is_fresh(context: Context) -> CheckResult:
+    """The newest good backup of each volume, by VolSync, Longhorn or Velero, is so recent that at most one scheduled run was missed since."""
+    inventory = inventory_of(context)
+    results = [_of_volsync(context)] if inventory.backups else []
+    sources = (context.get(Ref("source", "ReplicationSource", *name.split("/"))).object for name in inventory.backups)
+    synced = {coverage_by(source).claim for source in sources if source is not None}
+    if others := [name for name in _places_with_data(inventory) if name not in synced]:
+        results += _of_other_tools(context, others)
+    result = worst_of(results, warn(_NONE_FOUND, _BACK_UP, value="none"))
+    return result.changed(values={**result.values, "cluster": "source"})
+
+
+def _places_with_data(inventory: AppInventory) -> Iterator[str]:
+    yield from (volume.folder or f"{volume.namespace}/{volume.claim}" for volume in inventory.volumes)
+    for database in inventory.replicated:
+        yield from (f"{database.namespace}/{claim}" for claim in database.claims)
+
+
+@of_each_backup
+def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
+    """The move takes a backup with each ReplicationSource, so no other tool makes up for one that fails."""
+    coverage = coverage_by(source)
+    values = _values(context, coverage)
+    fix = Fix("see the log of its mover Pod, and its status", f"kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml")
+    if coverage.last is None:
+        return block("no backup has finished yet", fix, **values)
+    if not coverage.is_fresh(context.now()):
+        return block(
+            f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'})", fix, **values
+        )
+    return ok(f"{values['value']} old, limit {values['threshold']}", **values)
+
+
+def _of_other_tools(context: Context, places: Sequence[str]) -> Iterator[CheckResult]:
+    cluster = read_cluster(context, "source")
+    if unread := unread_kinds(cluster):
+        verdict = unknown if context.plan.is_blocked_by(EDITION_3) else warn
+        yield verdict(f"its backups are not known: K3s does not list {listed(unread)}", "apply the roles that `migrate roles` prints")
+        return
+    by_claim = context.remembered("backups by claim", lambda: coverage_by_claim(cluster, ONLY_READ))
+    unsaved = []
+    for place in places:
+        results = [_judge(context, coverage) for coverage in by_claim.get(place, ()) if coverage.last or coverage.schedules]
+        if results:
+            yield next((result for result in results if result.verdict == "ok"), None) or worst_of(results, results[0])
+        else:
+            unsaved.append(place)
+    problems: set[str] = set()
+    for place in unsaved:
+        problems.update(hide(coverage.problem) for coverage in by_claim.get(place, ()) if coverage.problem)
+    inventory = inventory_of(context)
+    # A file server has backups of its own, and the owner of a ReplicationSource has chosen claim by claim.
+    shares = {f"{volume.namespace}/{volume.claim}" for volume in inventory.reused if volume.share}
+    if (named := [place for place in unsaved if place not in shares]) and not inventory.backups:
+        what = _NONE_FOUND if unsaved == places else f"{_NONE_FOUND} for {listed(named)}"
+        yield warn("; ".join([what, *sorted(problems)]), _BACK_UP, value="none")
+
+
+def _judge(context: Context, coverage: Coverage) -> CheckResult:
+    zone = context.plan.timezone
+    values = _values(context, coverage, zone)
+    if coverage.last is None:
+        what = f"{coverage.tool} has no backup of {coverage.claim} yet"
+    else:
+        what = f"{coverage.tool}'s last backup of {coverage.claim} is {values['value']} old (limit {values['threshold']})"
+    if coverage.is_fresh(context.now(), zone):
+        return ok(what, **values, **{FOR_THE_QUESTION: f"Afterwards, check that {coverage.tool} backs the app up on Talos too."})
+    what += f": {hide(coverage.problem)}" if coverage.problem else ""
+    if not coverage.command:
+        return warn(what, _BACK_UP, **values)
+    fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for its end:"), *_command(context, coverage)]
+    if coverage.is_overdue(context.now(), zone) and context.plan.is_blocked_by(EDITION_3):
+        return block(what, [*fix, Fix("to move without one, end its schedule: docs/reference/backups.md")], **values)
+    return warn(what, fix, **values)
+
+
+def _command(context: Context, coverage: Coverage) -> list[Fix]:
+    """The command of a tool, with the options that lead to K3s."""
+    (program, *options), arguments = coverage.command
+    *kubectl, flag, name = shlex.split(kube_of(context, "source").kubectl())
+    kubectl[kubectl.index("kubectl")] = program
+    first = [*kubectl, "--kubecontext" if program == "velero" else flag, name, *options]
+    return [Fix(to_copy=f"{shell_line(first)} \\"), Fix(to_copy=f"  {shell_line(arguments)}")]
+
+
+def _values(context: Context, coverage: Coverage, zone: str = "") -> dict[str, str]:
+    limit = _in_hours(coverage.limit(context.now(), zone))
+    if coverage.last is None:
+        return {"value": "never", "threshold": limit}
+    age = _in_hours(max(context.now() - coverage.last, timedelta()))
+    ended = coverage.last.isoformat().replace("+00:00", "Z")
+    return {"value": age, "threshold": limit, "schedule": ", ".join(coverage.schedules), "ended": ended}
+
+
+def _in_hours(time: timedelta) -> str:
+    return text.duration(time.total_seconds(), largest=HOUR, smallest=MINUTE)

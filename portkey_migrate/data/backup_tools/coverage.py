@@ -1,0 +1,70 @@
+"""The last good backup of a claim, and how old its schedule lets it become."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.apps.storage.volsync import scheduled_runs, seconds
+from portkey_migrate.core.model import value_at
+
+_WITHOUT_SCHEDULE = timedelta(days=2)
+
+
+@dataclass(frozen=True)
+class Coverage:
+    """What one tool has saved of one claim."""
+
+    tool: str
+    claim: str  # namespace/name
+    last: datetime | None  # of the newest backup that has its data
+    schedules: tuple[str, ...] = ()  # on which the next ones are made. (): none follows by itself
+    since: datetime | None = None  # when the schedule began to apply
+    problem: str = ""  # why there is no newer one
+    command: Sequence[Sequence[str]] = ()  # that makes a backup now, without the options for the cluster: the words of its two lines
+
+    def limit(self, now: datetime, zone: str = "") -> timedelta:
+        """The age at which two runs were missed. `zone`: that of the home. No object says whether a schedule means it, or UTC."""
+        start = self.last or self.since or now
+        return min((_limit(schedule, start, zone) for schedule in self.schedules), default=_WITHOUT_SCHEDULE)
+
+    def is_fresh(self, now: datetime, zone: str = "") -> bool:
+        return self.last is not None and now - self.last <= self.limit(now, zone)
+
+    def is_overdue(self, now: datetime, zone: str = "") -> bool:
+        """Whether a schedule has promised a newer backup."""
+        return bool(self.schedules) and now - (self.last or self.since or now) > self.limit(now, zone)
+
+
+class Tool(NamedTuple):
+    kinds: tuple[str, ...]  # those of its own that it reads
+    coverage: Callable[[ClusterObjects], Iterator[Coverage]]
+
+
+def time_at(manifest: Object, path: str = "metadata.creationTimestamp") -> datetime | None:
+    """None: the field has no time with a zone."""
+    try:
+        time = datetime.fromisoformat(str(value_at(manifest, path)))
+    except ValueError:
+        return None
+    return time if time.tzinfo else None
+
+
+def _limit(schedule: str, ended: datetime, zone: str) -> timedelta:
+    if schedule.startswith("@every "):
+        return timedelta(seconds=2 * seconds(schedule)) or _WITHOUT_SCHEDULE
+    readings = [schedule, *([f"CRON_TZ={zone} {schedule}"] if zone else [])]
+    return max(filter(None, (_second_run(reading, ended) for reading in readings)), default=_WITHOUT_SCHEDULE)
+
+
+def _second_run(schedule: str, ended: datetime) -> timedelta | None:
+    """The age of a backup at which the second run after it should have ended. That run gets as much time as this backup took after its own start."""
+    following = scheduled_runs(schedule, ended, 2)
+    previous = scheduled_runs(schedule, ended + timedelta(seconds=1), 1, before=True)
+    if not following or not previous:
+        return None
+    first, second = following
+    return second - ended + min(ended - previous[0], second - first)

@@ -1,0 +1,77 @@
+"""The backups of Longhorn's volumes (facts/longhorn#backups, facts/longhorn#recurring-jobs). A snapshot is none: it stays in the replicas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import count
+
+from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
+from portkey_migrate.apps.storage.longhorn import DRIVER
+from portkey_migrate.core.cluster.conditions import condition_of
+from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.data.backup_tools.coverage import Coverage, Tool, time_at
+
+_VOLUME = "Volume.longhorn.io"
+_BACKUP = "Backup.longhorn.io"
+_JOB = "RecurringJob.longhorn.io"
+_TARGET = "BackupTarget.longhorn.io"
+
+
+def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
+    volumes = {volume["metadata"]["name"]: volume for volume in cluster.list(_VOLUME)}
+    backups = grouped((value_at(backup, "status.volumeName") or labels_of(backup).get("backup-volume"), backup) for backup in cluster.list(_BACKUP))
+    for claim in cluster.list(CLAIM):
+        csi = value_at(cluster.get(ObjectKey("PersistentVolume", "", value_at(claim, "spec.volumeName"))), "spec.csi") or {}
+        if csi.get("driver") == DRIVER and (volume := volumes.get(csi.get("volumeHandle"))):
+            yield _of_volume(name_of(claim), volume, backups.get(csi["volumeHandle"], ()), cluster)
+
+
+def _of_volume(claim: str, volume: Object, backups: Sequence[Object], cluster: ClusterObjects) -> Coverage:
+    good = (backup for backup in backups if value_at(backup, "status.state") == "Completed" and "deletionTimestamp" not in backup["metadata"])
+    last = max(filter(None, (time_at(backup, "status.snapshotCreatedAt") for backup in good)), default=None)
+    jobs = [job for job in cluster.list(_JOB) if _backs_up(job, volume)]
+    if not jobs:
+        return Coverage("Longhorn", claim, last, problem="no RecurringJob backs it up" if last else "")
+    if value_at(volume, "status.state") == "detached":
+        return Coverage("Longhorn", claim, last, problem="its volume is detached, and by default Longhorn skips those")
+    first = min(jobs, key=_created)
+    return Coverage(
+        "Longhorn",
+        claim,
+        last,
+        schedules=tuple(str(value_at(job, "spec.cron") or "") for job in jobs),
+        since=time_at(max(first, volume, key=_created)),
+        problem=_problem(volume, backups, cluster),
+        command=_run_now(first, cluster),
+    )
+
+
+def _created(manifest: Object) -> str:
+    return str(manifest["metadata"].get("creationTimestamp", ""))
+
+
+def _backs_up(job: Object, volume: Object) -> bool:
+    groups = (f"recurring-job-group.longhorn.io/{group}" for group in value_at(job, "spec.groups") or ())
+    labels = [f"recurring-job.longhorn.io/{job['metadata']['name']}", *groups]
+    return value_at(job, "spec.task") in ("backup", "backup-force-create") and "enabled" in map(labels_of(volume).get, labels)
+
+
+def _problem(volume: Object, backups: Sequence[Object], cluster: ClusterObjects) -> str:
+    target = cluster.get(ObjectKey(_TARGET, volume["metadata"]["namespace"], value_at(volume, "spec.backupTargetName") or "default"))
+    if (unavailable := condition_of(target, "Unavailable")).get("status") == "True":
+        return f"the backup target is unavailable: {unavailable.get('message')}"
+    return str(value_at(max(backups, key=_created, default=None), "status.error") or "")
+
+
+def _run_now(job: Object, cluster: ClusterObjects) -> list[list[str]]:
+    """The Job of an earlier attempt can still exist, so the new one gets a free name."""
+    key = ObjectKey.of(job)
+    names = (f"{key.name}-now-{number}" for number in count(1))
+    name = next(name for name in names if ObjectKey("Job", key.namespace, name) not in cluster)
+    return [["kubectl", "-n", key.namespace], ["create", "job", name, f"--from=cronjob/{key.name}"]]
+
+
+LONGHORN = Tool((_VOLUME, _BACKUP, _JOB, _TARGET), _coverage)

@@ -1,0 +1,101 @@
+"""The backups of Velero that have the files of a claim. A Backup alone can have only objects (facts/velero#data-of-a-claim)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from typing import NamedTuple
+
+from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Object, labels_of
+from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.model import value_at
+from portkey_migrate.data.backup_tools.coverage import Coverage, Tool, time_at
+
+_BACKUP = "Backup.velero.io"
+_SCHEDULE = "Schedule.velero.io"
+_UPLOADS = ("PodVolumeBackup.velero.io", "DataUpload.velero.io")
+
+
+class _Run(NamedTuple):
+    """One Backup, with its uploads by the uid of their claim."""
+
+    backup: Object
+    uploads: dict[str | None, list[Object]]
+
+    @property
+    def can_be_restored(self) -> bool:
+        return value_at(self.backup, "status.phase") in ("Completed", "PartiallyFailed") and "deletionTimestamp" not in self.backup["metadata"]
+
+    def is_of(self, schedule: Object) -> bool:
+        return bool(labels_of(self.backup).get("velero.io/schedule-name") == schedule["metadata"]["name"])
+
+    def saved(self, uid: str) -> list[Object]:
+        uploads = self.uploads.get(uid, ()) if self.can_be_restored else ()
+        return [upload for upload in uploads if value_at(upload, "status.phase") == "Completed" and value_at(upload, "status.snapshotID")]
+
+    def problem(self, uid: str) -> str:
+        """Why it has not saved a claim; "" if it has."""
+        if self.saved(uid):
+            return ""
+        status = self.backup.get("status") or {}
+        messages = [value_at(upload, "status.message") for upload in self.uploads.get(uid, ())]
+        reasons = filter(None, (*messages, status.get("failureReason"), *(status.get("validationErrors") or ())))
+        reason = next(reasons, "it has no files of the claim")
+        return f"Velero's Backup {self.backup['metadata']['name']} is {status.get('phase') or 'New'}: {reason}"
+
+
+def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
+    runs = _runs(cluster)
+    schedules = [schedule for schedule in cluster.list(_SCHEDULE) if not value_at(schedule, "spec.paused")]
+    for claim in cluster.list(CLAIM) if runs else ():
+        yield _of_claim(claim, runs, schedules)
+
+
+def _runs(cluster: ClusterObjects) -> list[_Run]:
+    """The oldest first. A Backup that was read from the storage has begun before its object was created."""
+    uploads = grouped((labels_of(upload).get("velero.io/backup-uid"), upload) for upload in chain(*map(cluster.list, _UPLOADS)))
+    runs = []
+    for backup in sorted(cluster.list(_BACKUP), key=_began):
+        own = uploads.get(backup["metadata"].get("uid"), ())
+        runs.append(_Run(backup, grouped((labels_of(upload).get("velero.io/pvc-uid"), upload) for upload in own)))
+    return runs
+
+
+def _began(backup: Object) -> str:
+    return str(value_at(backup, "status.startTimestamp") or backup["metadata"].get("creationTimestamp", ""))
+
+
+def _of_claim(claim: Object, runs: Sequence[_Run], schedules: Sequence[Object]) -> Coverage:
+    uid = claim["metadata"].get("uid", "")
+    tried = [run for run in runs if uid in run.uploads]
+    if not tried:
+        return Coverage("Velero", name_of(claim), None, problem="Velero has uploaded none of these files")
+    saved = chain.from_iterable(run.saved(uid) for run in tried)
+    last = max(filter(None, (time_at(upload, "status.completionTimestamp") for upload in saved)), default=None)
+    own = [schedule for schedule in schedules if _includes(schedule, uid, runs)]
+    if not own:
+        return Coverage("Velero", name_of(claim), last, problem=tried[-1].problem(uid) or "no Schedule of Velero includes it now")
+    scheduled = [run for run in runs if any(map(run.is_of, own))]
+    metadata = own[0]["metadata"]
+    return Coverage(
+        "Velero",
+        name_of(claim),
+        last,
+        schedules=tuple(str(value_at(schedule, "spec.schedule") or "") for schedule in own),
+        since=time_at(tried[0].backup, "status.startTimestamp"),
+        problem=scheduled[-1].problem(uid),
+        command=[["velero", "-n", metadata["namespace"]], ["backup", "create", "--wait", f"--from-schedule={metadata['name']}"]],
+    )
+
+
+def _includes(schedule: Object, uid: str, runs: Sequence[_Run]) -> bool:
+    """Whether the next run of a Schedule can save a claim. Its last one tells that better than its filters (facts/velero#schedules)."""
+    for run in reversed(runs):
+        if run.is_of(schedule) and run.can_be_restored:
+            has_failed = any(value_at(upload, "status.phase") != "Completed" for upload in run.uploads.get(uid, ()))
+            return has_failed or bool(run.saved(uid))
+    return False
+
+
+VELERO = Tool((_BACKUP, _SCHEDULE, *_UPLOADS), _coverage)

@@ -1,0 +1,24 @@
+"""The last sync of each ReplicationSource. The check `backup-is-real` looks at what it has saved."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
+from portkey_migrate.core.model import value_at
+from portkey_migrate.data.backup_tools.coverage import Coverage, Tool, time_at
+
+
+def coverage_by(source: Object) -> Coverage:
+    claim = f"{value_at(source, 'metadata.namespace')}/{value_at(source, 'spec.sourcePVC')}"
+    return Coverage("VolSync", claim, time_at(source, "status.lastSyncTime"), (str(value_at(source, "spec.trigger.schedule") or ""),))
+
+
+def _coverage(cluster: ClusterObjects) -> Iterator[Coverage]:
+    for source in cluster.list("ReplicationSource"):
+        is_stopped = value_at(source, "spec.paused") or value_at(source, "spec.trigger.manual")  # facts/volsync#manual-trigger
+        yield replace(coverage_by(source), schedules=()) if is_stopped else coverage_by(source)
+
+
+VOLSYNC = Tool(("ReplicationSource",), _coverage)

@@ -1,0 +1,108 @@
+"""Which backups of Longhorn and Velero count, and which stop a move."""
+
+from dataclasses import replace
+from datetime import datetime
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.commands.inspection.home import warnings
+from portkey_migrate.core.model import Volume
+from portkey_migrate.data.backup_tools.check import backup_is_fresh
+from tests.support.backups import (
+    longhorn_backup,
+    longhorn_job,
+    longhorn_volume,
+    velero_backup,
+    velero_schedule,
+    velero_upload,
+    with_longhorn,
+    with_velero,
+)
+from tests.support.copied_claims import context_of
+from tests.support.homes import home_with_objects
+from tests.support.manifests import manifest, workload
+
+OLD = "2026-12-05T03:00:00Z"
+TODAY = "2026-12-10T03:00:00Z"
+UNAVAILABLE = {"type": "Unavailable", "status": "True", "message": "backup target URL is empty"}
+NO_TARGET = manifest("BackupTarget.longhorn.io/longhorn-system/default", status={"conditions": [UNAVAILABLE]})
+PARTLY = velero_backup(TODAY, "next", phase="PartiallyFailed")
+
+
+def checked(objects, *, edition=3, hidden=(), volumes=(), zone="UTC"):
+    context = context_of(objects)
+    context.clock = SimpleNamespace(now=lambda: datetime.fromisoformat("2026-12-10T12:00:00Z"))
+    context.plan = replace(context.plan, accepted_losses=(), edition=edition, timezone=zone)
+    context.inventory = replace(context.inventory, backups=(), volumes=(*context.inventory.volumes, *volumes))
+    context.systems["source"].kubectl = lambda: "kubectl --context attic"
+    context.systems["source"].hidden = set(hidden)
+    return backup_is_fresh(context)
+
+
+@pytest.mark.parametrize(
+    ("objects", "verdict", "words"),
+    [
+        (with_longhorn(TODAY), "ok", "is 9h"),
+        (with_longhorn(OLD), "block", "is 129h"),
+        (with_longhorn(OLD, backupCreatedAt=TODAY), "block", "is 129h"),
+        (with_longhorn("yesterday"), "block", "no backup of notes/data yet"),
+        (with_longhorn(TODAY, volumeName="other"), "block", "no backup of notes/data yet"),
+        (with_longhorn(TODAY, state="Error", error="no space left"), "block", "no space left"),
+        ([*with_longhorn(OLD), longhorn_backup(TODAY, "next", state="InProgress")], "block", "is 129h"),
+        ([*with_longhorn(OLD), NO_TARGET], "block", "backup target URL is empty"),
+        ([*with_longhorn(OLD), longhorn_job(cron="0 3 * * 6")], "ok", "limit 336h"),
+        ([*with_longhorn(OLD), longhorn_job("weekly", cron="0 3 * * 6")], "block", "limit 48h"),
+        ([*with_longhorn(OLD), longhorn_job(task="snapshot")], "warn", "no RecurringJob"),
+        ([*with_longhorn(OLD), longhorn_volume(label="recurring-job.longhorn.io/nightly")], "block", "is 129h"),
+        ([*with_longhorn(OLD), longhorn_volume(label="recurring-job-group.longhorn.io/none")], "warn", "no RecurringJob"),
+        ([*with_longhorn(OLD), longhorn_volume("detached")], "warn", "detached"),
+        (with_velero(TODAY), "ok", "is 9h"),
+        (with_velero(TODAY, kind="DataUpload"), "ok", "is 9h"),
+        (with_velero(OLD), "block", "is 129h"),
+        (with_velero(TODAY, uid="earlier-claim"), "warn", "Velero has uploaded none of these files"),
+        (with_velero(TODAY, backup="deleted"), "warn", "Velero has uploaded none of these files"),
+        (with_velero(TODAY, snapshotID="", message="volume was empty"), "warn", "volume was empty"),
+        (with_velero(TODAY, phase="Failed"), "warn", "no backup of notes/data yet"),
+        ([*with_velero(OLD), PARTLY, velero_upload(TODAY, "next")], "ok", "is 9h"),
+        ([*with_velero(OLD), PARTLY, velero_upload(TODAY, "next", phase="Failed", message="timed out")], "block", "timed out"),
+        ([*with_velero(OLD), velero_backup(TODAY, "next", phase="Failed", failureReason="denied"), velero_upload(TODAY, "next")], "block", "denied"),
+        ([*with_velero(OLD), velero_backup(TODAY, "next")], "warn", "no Schedule of Velero includes it now"),
+        ([*with_velero(OLD), velero_schedule(paused=True)], "warn", "no Schedule of Velero includes it now"),
+        ([*with_velero(TODAY), *with_longhorn(OLD)[1:]], "ok", "Velero's last"),
+    ],
+)
+def test_only_a_backup_with_the_data_counts_and_only_a_missed_schedule_blocks(objects, verdict, words):
+    result = checked(objects)
+    assert result.verdict == verdict
+    assert words in result.message
+
+
+@pytest.mark.parametrize("tool", [with_longhorn, with_velero])
+def test_earlier_plan_is_only_warned(tool):
+    assert checked(tool(OLD), edition=2).verdict == "warn"
+
+
+def test_unknown_backups_stop_only_a_new_plan():
+    assert [checked(with_velero(TODAY), edition=edition, hidden=["Backup.velero.io"]).verdict for edition in (2, 3)] == ["warn", "unknown"]
+
+
+def test_schedule_can_mean_the_time_of_the_home():
+    objects = [*with_longhorn("2026-12-10T09:00:00Z"), longhorn_job(cron="0 9-17 * * *")]
+    assert [checked(objects, zone=zone).verdict for zone in ("UTC", "Asia/Singapore")] == ["block", "ok"]
+
+
+def test_backup_of_one_volume_does_not_hide_a_folder_without_one():
+    folder = Volume("notes", "scans", "", "", "", way="copy", folder="/srv/scans")
+    share = Volume("notes", "films", "", "", "", way="remount", share="nas:/films")
+    assert checked(with_longhorn(TODAY), volumes=[folder, share]).message.endswith("was found for /srv/scans")
+
+
+def test_command_of_velero_names_the_cluster():
+    assert "velero --kubecontext attic -n velero \\\n  backup create --wait --from-schedule=nightly" in checked(with_velero(OLD)).fix
+
+
+@pytest.mark.parametrize(("objects", "is_named"), [(with_longhorn(OLD), False), (with_velero(OLD), False), (with_velero(OLD, uid="other"), True)])
+def test_init_names_only_data_without_a_backup(objects, is_named):
+    home = home_with_objects([*objects, workload("Deployment/notes/notes", claims=["data"])])
+    assert any("No backup was found" in sentence for sentence in warnings(home)) == is_named

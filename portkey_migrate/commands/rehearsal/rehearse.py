@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -55,16 +55,13 @@ def rehearse(
     with folders(home, request, folder) as (state, scratch):
         facts = worlds.facts(world)
         plan = load_plan(home)
-        left_out = subjects.left_out(facts, plan.apps if run.moves_machines(subject) else ())
+        left_out = subjects.left_out(facts, plan.apps if run.moves_machines(subject) else ()) | subjects.apps_with_disks(plan)
         if GIT_TAKES_OVER in plan.tasks and not subject.startswith("app/"):
             left_out[f"task/{GIT_TAKES_OVER}"] = "the lab does not have your Git repository"
         if subject in left_out:
             raise Usage(f"{subject} is not simulated", why=left_out[subject], hint="migrate rehearse all")
-        apps = {*facts["apps"], *facts.get("together", ())}
-        if subject.startswith("app/") and subject.removeprefix("app/") not in apps:
-            raise Usage(
-                f"the simulated clusters ({world}) do not have {subject}", why="`migrate init` describes your own for the lab", hint="migrate init"
-            )
+        apps = {name for name in (*facts["apps"], *facts.get("together", ())) if f"app/{name}" not in left_out}
+        _refuse_absent_apps(request, plan.apps, apps, left_out)
         if run.moves_machines(subject) or left_out or subjects.names_other_places(plan):
             home = subjects.write_world_plan(home, scratch / "plan", apps, left_out, rolls_back=rollback_at is not None)
         if subject == whole_plan.ALL:
@@ -78,6 +75,15 @@ def rehearse(
         else:
             document = run.run_rehearsal(request, home, state, scratch)
         return document | subjects.differences_from_own_home(facts, left_out)
+
+
+def _refuse_absent_apps(request: RehearsalRequest, planned: Collection[str], simulated: set[str], left_out: Mapping[str, str]) -> None:
+    if request.subject == whole_plan.ALL and planned and simulated.isdisjoint(planned):
+        reasons = dict.fromkeys(left_out[f"app/{name}"] for name in planned)
+        raise Usage("no app of this plan is simulated", why="; ".join(reasons), hint="migrate preflight")
+    if request.subject.startswith("app/") and request.subject.removeprefix("app/") not in simulated:
+        what = f"the simulated clusters ({request.world}) do not have {request.subject}"
+        raise Usage(what, why="`migrate init` describes your own for the lab", hint="migrate init")
 
 
 @contextmanager

@@ -14,6 +14,7 @@ from portkey_migrate.core.errors import Usage
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.plan import Plan, PlatformNames
 from portkey_migrate.core.model.tasks import FREE_K3S_DISKS
+from portkey_migrate.core.model.ways import DISK
 from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.journal import read, state_files
@@ -101,6 +102,12 @@ def left_out(facts: Mapping[str, Any], apps: Collection[str] = ()) -> dict[str, 
         why = "`migrate init` says what it cannot simulate of your clusters"
         raise Usage(f"the simulated clusters ({facts['name']}) have no app of this plan", why=why, hint="migrate init")
     return {f"app/{name}": "the simulated clusters have no app of this name" for name in absent} | dict(facts.get("not-simulated") or {})
+
+
+def apps_with_disks(plan: Plan) -> dict[str, str]:
+    """The apps that no world can move, each with the reason."""
+    names = (name for name, app in plan.apps.items() if any(volume.way == DISK for volume in app.volumes.values()))
+    return {f"app/{name}": "the lab has no data disks, which the way `disk` needs" for name in names}
 
 
 def differences_from_own_home(facts: Mapping[str, Any], left_out: Mapping[str, str]) -> dict[str, Any]:

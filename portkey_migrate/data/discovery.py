@@ -227,6 +227,8 @@ def _refuse_shared_namesakes(app: App, volumes: Sequence[Volume], assignment: As
 def _refuse_unused_settings(app: App, volumes: Sequence[Volume]) -> None:
     """A misspelled name would leave the volume with the way of the method."""
     names = [volume.folder or f"{volume.namespace}/{volume.claim}" for volume in volumes]
+    for volume in volumes:
+        names += volume.inner_folders
     used = {stated for stated, settings in app.volumes.items() for name in names if name == stated or way_of_folder(name, {stated: settings}) == DISK}
     if unknown := sorted(app.volumes.keys() - used):
         refuse(app, f"the plan names the volume {unknown[0]}, but the app has {', '.join(names) or 'none'}", "correct `volumes` in phases/apps.yaml")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
-from portkey_migrate.core.model import AppInventory, Side
+from portkey_migrate.core.model import AppInventory, Side, Volume
 from portkey_migrate.core.model.hardware import LINK_TO_TOP
 from portkey_migrate.data.copy.copies import AGAIN, LAST, TIMED
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, KeepSender, MakeEmptyClaim, MakeMissingClaim
@@ -18,6 +18,7 @@ from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreV
 from portkey_migrate.data.volumes.ceph import Blocklist, RestorePoint
 from portkey_migrate.data.volumes.claims import MakeClaim, MakeVolume, Retain
 from portkey_migrate.data.volumes.definitions import KeepFromFlux
+from portkey_migrate.data.volumes.inner_folders import EndLookForLinks, LookForLinks
 from portkey_migrate.data.volumes.node_folders import MakeFolderClaim, MakeFolderVolume, MountClaims
 from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 
@@ -26,12 +27,13 @@ from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 
 def prepare_source(inventory: AppInventory) -> list[Item]:
     """Protects the data on K3s from being deleted with its claim, and gives each folder of a node a claim."""
-    return [*_retain(inventory), *_folder_claims(inventory)]
+    return [*_retain(inventory), *_folder_claims(inventory), *_for_links(LookForLinks, inventory), *_for_links(EndLookForLinks, inventory)]
 
 
 def release_source(inventory: AppInventory) -> list[Item]:
     """Undoes `prepare_source`."""
-    return [*undo(_folder_claims(inventory)), *undo(_retain(inventory), only_if=("volume-is-in-use",))]
+    folders = [*undo(_for_links(LookForLinks, inventory)), *undo(_folder_claims(inventory))]
+    return [*folders, *undo(_retain(inventory), only_if=("volume-is-in-use",))]
 
 
 def _retain(inventory: AppInventory) -> list[Item]:
@@ -42,6 +44,10 @@ def _folder_claims(inventory: AppInventory) -> list[Item]:
     places = ((volume.namespace, volume.folder, f"@{volume.namespace}" if volume.disk and volume.qualified else "") for volume in inventory.folders)
     links = dict.fromkeys(LinkTopFolder(volume.disk) for volume in inventory.volumes if volume.disk and volume.path_on_disk == LINK_TO_TOP)
     return [*(step(*place) for place in places for step in (MakeFolderVolume, MakeFolderClaim)), *links]
+
+
+def _for_links(step: type[LookForLinks | EndLookForLinks], inventory: AppInventory) -> list[Item]:
+    return [step(volume.namespace, volume.claim) for volume in inventory.folders if volume.inner_folders]
 
 
 def create_claims(inventory: AppInventory) -> list[Item]:
@@ -83,10 +89,15 @@ def mount_claims(inventory: AppInventory) -> list[Item]:
 
 def before_resume(inventory: AppInventory, resume: list[Item]) -> list[Item]:
     """`resume`, after it is known that GitOps gives the app neither a new claim, nor an empty folder in place of one."""
-    changes = " and ".join(f"the claim {volume.claim} in place of the hostPath {volume.folder}" for volume in inventory.folders)
+    changes = " and ".join(map(_change_in_git, inventory.folders))
     question = Question(f"GitOps on Talos is resumed next. Does the app's definition in Git mount {changes}? Without that, it loses its files.")
     keeps_claims = [Check("gitops-keeps-the-claims")] if resume and (inventory.copied or inventory.shared_deployers) else []
     return [*keeps_claims, *([question] if changes and resume else []), *resume, *keeps_claims]
+
+
+def _change_in_git(volume: Volume) -> str:
+    inner = (f"its subPath {volume.sub_path(folder)} in place of {folder}" for folder in volume.inner_folders)
+    return ", ".join([f"the claim {volume.claim} in place of the hostPath {volume.folder}", *inner])
 
 
 # ---- one writer ----

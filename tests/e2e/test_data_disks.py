@@ -101,7 +101,7 @@ def player(case, tmp_path):
 
 
 def test_app_moves_with_its_disk_and_starts_with_no_other(case, player):
-    assert "player is refused with the way `copy`" in player.plan()
+    assert "player is refused" not in player.plan()
     assert "root on 192.168.1.10 through ssh" in case.migrate("doctor")
     there = (needs_nofail, still_in_use, other_disk_on_talos, move_is_killed, moves)
     back = (rollback_lacks_access, rollback_is_killed, other_disk_on_k3s, returns)

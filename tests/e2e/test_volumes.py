@@ -38,3 +38,31 @@ def test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied(case):
     assert "pictures" not in names(target, "/api/v1/persistentvolumes")
     assert {file.name for file in pictures.iterdir()} == {"gallery", "scanner"}
     assert case.faults() == []
+
+
+def test_folders_inside_each_other_share_one_claim(case):
+    def in_fetcher(cluster, program):
+        return cluster.kubectl("exec", "--namespace=media", "deployment/fetcher", "--", "/usr/bin/python3", "-c", program)
+
+    media = case.source.nodes[0].var / "media"
+    (media / "new").mkdir(parents=True)
+    (media / "new" / "first").write_text("from K3s")
+    (media / "latest").symlink_to("/var/media/new")
+    case.deploy("nested-folders.yaml")
+    case.init()
+    assert "/var/media/latest on attic is a symbolic link" in case.migrate("advance app media --to prepared -y", status=3)
+    patch = '[{"op": "replace", "path": "/spec/template/spec/volumes/0/hostPath/path", "value": "/var/media/new"}]'
+    case.source.kubectl("patch", "--namespace=media", "deployment/fetcher", "--type=json", f"--patch={patch}")
+    case.source.kubectl("rollout", "status", "--namespace=media", "deployment/fetcher")
+
+    case.migrate("advance app media --to protected -y")
+    assert case.served_by("http://media.home.arpa/") == "cellar"
+    assert names(case.target, "/api/v1/namespaces/media/persistentvolumeclaims") == {"media-var-media"}
+    in_fetcher(case.target, "import os; os.rename('/pool/new/first', '/pool/films/first'); open('/new/second', 'w').write('from Talos')")
+    assert "ids" in in_fetcher(case.target, "import os; print(os.listdir('/pool/films'))")
+
+    case.migrate("rollback app media --to planned -y")
+    assert case.served_by("http://media.home.arpa/") == "attic"
+    assert [(media / path).read_text() for path in ("films/first", "new/second")] == ["from K3s", "from Talos"]
+    # Both Pods write to the one volume on Talos, as they have to the folder.
+    assert [fault for fault in case.faults() if "attic" in fault or not ("fetcher-" in fault and "player-" in fault)] == []

@@ -48,6 +48,9 @@ class Grouping:
         self._sources = {key: deployers.source_of(key) for key in index.workloads}
         self._names: dict[ObjectKey, str] = {}  # of the Kustomization or Application that holds only this app; "": it says nothing
         self._routes = {key: [route for route in references.routes_of(key) if route.namespace == key.namespace] for key in self._groups}
+        self._mounted_folders: set[tuple[str, str]] = set()  # namespace and hostPath
+        for key in self._groups:
+            self._mounted_folders.update((key.namespace, folder) for folder in self._folders_of(key))
 
     def apps(self) -> dict[str, list[ObjectKey]]:
         """The workloads of each app, by a name that is valid in a plan."""
@@ -91,7 +94,13 @@ class Grouping:
         for claim in self._references.of_kind(key, CLAIM):
             if all(self._ways.best(self._index.objects[volume]) != REMOUNT for volume in self._references.of_kind(claim, "PersistentVolume")):
                 yield claim
-        yield from (("folder", key.namespace, folder) for pods in self._index.workloads[key] for folder in data_folders(pods.spec))
+        for folder in self._folders_of(key):
+            around = (outer for outer in prefixes(folder, "/") if (key.namespace, outer) in self._mounted_folders)
+            yield from (("folder", key.namespace, outer) for outer in around)
+
+    def _folders_of(self, key: ObjectKey) -> Iterator[str]:
+        for pods in self._index.workloads[key]:
+            yield from data_folders(pods.spec)
 
     def _ways_in(self, key: ObjectKey) -> Iterator[Hashable]:
         """The Services, routes and hosts of a workload. Workloads behind the same one are parts of one app."""

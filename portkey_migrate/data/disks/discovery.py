@@ -14,7 +14,7 @@ from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.apps.nodes.machine_data import NFS, MachineData
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.apps.storage.nfs import overlap, share_of
-from portkey_migrate.apps.storage.ways import local_path
+from portkey_migrate.apps.storage.ways import Ways, local_path
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Unreachable
@@ -25,6 +25,7 @@ from portkey_migrate.core.model.hardware import LINK_TO_TOP, DataDisk
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.model.ways import DISK
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.volumes.node_folders import way_to_copy
 from portkey_migrate.systems.k3s.hardware import is_needed_by_system
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.mounts import Location, locate
@@ -58,7 +59,9 @@ def _with_disk(app: App, volume: Volume, assignment: Assignment, context: Contex
     (node,) = nodes
     address = address_of(assignment.objects.get(ObjectKey("Node", "", node)))
     target = _target(app, node, context) if app.strategy == ROLLING else (node, address)
-    place = read_location(app, f"{node}@{address}", folder, context)
+    members = [f"{member.kind} {member.namespace}/{member.name}" for member in assignment.apps[app.name].workloads]
+    first = way_to_copy(folder, nodes, members, Ways(assignment.index)) if volume.folder else ""
+    place = read_location(app, f"{node}@{address}", folder, context, f"{first}. Then remove the way `disk`" if first else _COPY_IT)
     inside = LINK_TO_TOP if place.path == place.mount else str(PurePosixPath(place.path).relative_to(place.mount))
     return replace(volume, disk=DataDisk(place.uuid, node, address, place.mount, place.top, *target), path_on_disk=inside)
 
@@ -76,27 +79,32 @@ def _target(app: App, node: str, context: Context) -> tuple[str, str]:
     return name, joined.get(name, "")
 
 
-def read_location(app: App, machine: str, folder: str, context: Context) -> Location:
-    """Raises `Blocked` unless the folder is on a disk that can move."""
+def read_location(app: App, machine: str, folder: str, context: Context, instead: str = _COPY_IT) -> Location:
+    """Raises `Blocked` unless the folder is on a disk that can move. `instead`: how the files move without their disk."""
     where = f"{folder} of {machine.partition('@')[0]}"
     try:
         place = Location.parse(hosts_of(context).output(machine, locate(folder)))
     except Unreachable as error:
         refuse(app, f"the disk with {where} is not known: {error.what}: {error.why}", [Fix(to_copy=str(hint)) for hint in error.hints])
-    for obstacle, fix in _obstacles(app, place):
+    for obstacle, fix in _obstacles(app, place, instead):
         refuse(app, f"{where} cannot move with its disk: {obstacle}", fix)
     return place
 
 
-def _obstacles(app: App, place: Location) -> Iterator[tuple[str, str | Fix]]:
+def lasting_obstacles(place: Location, instead: str = _COPY_IT) -> Iterator[tuple[str, str]]:
+    """Why Talos can never mount the disk of a folder again, each with its remedy."""
     if is_needed_by_system(place.mount):
-        yield f"it is on {place.mount}, which the system needs", f"mount its disk, or {_COPY_IT}"
+        yield f"it is on {place.mount}, which the system needs", f"mount its disk, or {instead}"
     if place.file_system not in FILE_SYSTEMS or not place.uuid:
-        yield f"it is on {place.file_system}, and Talos finds only {' and '.join(FILE_SYSTEMS)} by a UUID", _COPY_IT
+        yield f"it is on {place.file_system}, and Talos finds only {' and '.join(FILE_SYSTEMS)} by a UUID", instead
     if place.device_type not in ("disk", "part", "loop") or place.root != "/":
-        yield f"{place.mount} is no whole disk or partition ({place.device_type if place.root == '/' else 'bind mount'})", _COPY_IT
+        yield f"{place.mount} is no whole disk or partition ({place.device_type if place.root == '/' else 'bind mount'})", instead
+
+
+def _obstacles(app: App, place: Location, instead: str) -> Iterator[tuple[str, str | Fix]]:
+    yield from lasting_obstacles(place, instead)
     if place.other_mounts:
-        yield f"the disk also has {place.other_mounts}", f"unmount that and remove it from /etc/fstab, or {_COPY_IT}"
+        yield f"the disk also has {place.other_mounts}", f"unmount that and remove it from /etc/fstab, or {instead}"
     if place.clones:
         yield f"{place.clones} has the same UUID, and Talos could mount either", "disconnect the other disk, or give it a new UUID"
     if app.strategy == ROLLING and ({"nofail", "noauto"}.isdisjoint(place.options.split(",")) or "x-systemd.automount" in place.options):

@@ -1,8 +1,13 @@
-"""Proves on K3s that the copy of a folder has the files of the inner folders. A `hostPath` follows a symbolic link, and a copy does not."""
+"""Proves on K3s that the inner folders of a copied folder are plain parts of it.
+
+A `hostPath` follows a symbolic link, and a copy does not. A file that the app renames or links on Talos, where all is one file system, could not be
+renamed or linked between two of them in a rollback.
+"""
 
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from portkey_migrate.apps.storage.helper_pods import DEADLINE, failure_of_pod, node_of_app, placed
@@ -15,16 +20,19 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.copy.copy_pods import running
 
-_FIRST_LINK = 10  # the exit status for the first argument
-_FIND_LINK = f"""import os, sys
-for status, path in enumerate(sys.argv[1:], {_FIRST_LINK}):
-    if os.path.islink("/volume/" + path):
-        sys.exit(status)
+_FIRST_STATUS = 10  # each path has two exit statuses: for a link, and for a mount
+_PROGRAM = f"""import os, sys
+mounts = [line.split()[4].replace(r"\\040", " ") for line in open("/proc/self/mountinfo", errors="replace")]
+for number, name in enumerate(sys.argv[1:]):
+    path = "/volume/" + name
+    is_mount = os.path.ismount(path) or path in mounts
+    if is_mount or os.path.islink(path):
+        sys.exit(min({_FIRST_STATUS} + 2 * number + is_mount, 255))
 """
 
 
 class LookForLinks(Step):
-    """Runs a Pod that fails if a symbolic link leads to an inner folder."""
+    """Runs a Pod that fails if a symbolic link or a mount leads to an inner folder."""
 
     kind = "look-for-links"
     name_format = "{kind}:source/{namespace}/{claim}"
@@ -40,7 +48,7 @@ class LookForLinks(Step):
         return {MADE_BY_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        command = ["python3", "-c", _FIND_LINK, *_paths(self._volume(context))]
+        command = ["python3", "-c", _PROGRAM, *_paths(self._volume(context))]
         spec = running("links", self.claim, helper_image(context, COPY_IMAGE), command)
         (container,) = spec["containers"]
         container["resources"] = OF_A_HELPER
@@ -54,11 +62,10 @@ class LookForLinks(Step):
         volume = self._volume(context)
         if value_at(pod, "status.phase") == "Succeeded":
             return ok(f"{volume.folder} contains its inner folders")
-        links = dict(enumerate(_paths(volume), _FIRST_LINK))
+        refusals = dict(enumerate(_refusals(volume), _FIRST_STATUS))
         for status in value_at(pod, "status.containerStatuses") or ():
-            if link := links.get(value_at(status, "state.terminated.exitCode")):
-                what = f"{volume.folder}/{link} on {volume.node} is a symbolic link, and a copy of {volume.folder} does not follow it"
-                return block(what, "on K3s, let the app's hostPath name the folder to which the link leads")
+            if refusal := refusals.get(value_at(status, "state.terminated.exitCode")):
+                return refusal
         if failure := failure_of_pod(pod).text:
             return block(f"the Pod that looks into {volume.folder} {failure}")
         return not_yet(why_it_waits(context.systems["source"], change.ref), Ref("source", "Pod", self.namespace, ""), "Pods to end")
@@ -82,6 +89,16 @@ class EndLookForLinks(Step):
 
     def desired(self, observed: Observation, context: Context) -> None:
         return None
+
+
+def _refusals(volume: Volume) -> Iterator[CheckResult]:
+    """In the order of the exit statuses."""
+    for path in _paths(volume):
+        where = f"{volume.folder}/{path} on {volume.node}"
+        what = f"{where} is a symbolic link, and a copy of {volume.folder} does not follow it"
+        yield block(what, "on K3s, let the app's hostPath name the folder to which the link leads")
+        what = f"{where} is a mount or a subvolume of its own, so it cannot share one claim with {volume.folder}"
+        yield block(what, f"on K3s, let the app mount the folders in {volume.folder} one by one, and not {volume.folder} itself")
 
 
 def _paths(volume: Volume) -> list[str]:

@@ -1,62 +1,98 @@
 """The folders of K3s' nodes in which an app keeps data without a claim (`hostPath`). Each becomes a claim on Talos: a copy, or a part of its disk.
 
 Talos has few writable folders, which is why a claim takes their place. On K3s the folder gets a claim too, through which it is copied like any other
-volume. The app itself keeps its `hostPath` there.
+volume. The app itself keeps its `hostPath` there. A folder inside another one of the app is copied with that one.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.reading import refuse
-from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind, single_files
-from portkey_migrate.apps.storage.helper_pods import with_claims
+from portkey_migrate.apps.nodes.machine_data import Data, data_folders, folders_left_behind, single_files
+from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
 from portkey_migrate.apps.storage.nfs import overlap
 from portkey_migrate.apps.storage.ways import Ways
 from portkey_migrate.apps.workloads.members import Workload
 from portkey_migrate.apps.workloads.scaling import TargetWorkloadStep
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
-from portkey_migrate.core.cluster.workloads import WORKLOADS, claims_of_pods
+from portkey_migrate.core.cluster.workloads import claims_of_pods
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import App, Change, Fields, Observation, Plan, Ref, Volume, flatten, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings, way_of_folder
 from portkey_migrate.core.steps import OnRollback
+from portkey_migrate.core.text import listed
 from portkey_migrate.data.volumes.claims import ReservedVolume
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
 _LONGEST_NAME = 63
+_FOR_SEVERAL_NAMESPACES = "on K3s, bring its users into one namespace and one app, or put the files on a file server outside K3s"
+
+
+class _Use(NamedTuple):
+    """A folder, as one workload mounts it."""
+
+    folder: str
+    workload: Workload
+    nodes: frozenset[str]
 
 
 def read_node_folders(app: App, workloads: Sequence[Workload], plan: Plan | None, ways: Ways, *, copies: bool) -> list[Volume]:
     """A volume for each folder that the plan does not leave behind. Raises `Blocked` if one of them cannot move."""
-    left_behind, users = folders_left_behind(app, plan), dict[tuple[str, str], list[Workload]]()
+    left_behind = folders_left_behind(app, plan)
+    uses: list[_Use] = []
     for workload in workloads:
-        for folder in data_folders(workload.pods):
-            if folder not in left_behind:
-                # Claims in several namespaces can lead to one folder of a disk.
-                users.setdefault((folder, workload.namespace if way_of_folder(folder, app.volumes) == DISK else ""), []).append(workload)
-    return [_volume(app, folder, its_users, ways, copies=copies) for (folder, _), its_users in users.items()]
+        uses += (_Use(folder, workload, _nodes(folder, workload, ways)) for folder in data_folders(workload.pods) if folder not in left_behind)
+    by_claim = grouped((_place_of_claim(app, use, uses), use) for use in uses)
+    members = set(map(_name, workloads))
+    return [_volume(app, sorted(its_uses, key=lambda use: use.folder), members, ways, copies=copies) for its_uses in by_claim.values()]
 
 
-def _volume(app: App, folder: str, users: Sequence[Workload], ways: Ways, *, copies: bool) -> Volume:
+def _name(workload: Workload) -> str:
+    return f"{workload.kind} {workload.namespace}/{workload.name}"
+
+
+def _nodes(folder: str, workload: Workload, ways: Ways) -> frozenset[str]:
+    return frozenset().union(*(data.machines for data in ways.node_folders if data.name == folder and data.user == _name(workload)))
+
+
+def _place_of_claim(app: App, use: _Use, uses: Sequence[_Use]) -> tuple[str, str]:
+    """The folder that the claim for a use has. Also its namespace, if claims in several namespaces can lead to that folder."""
+    around = (other.folder for other in uses if use.folder.startswith(f"{other.folder}/") and not use.nodes.isdisjoint(other.nodes))
+    outermost = min(around, default=use.folder)
+    return (use.folder, use.workload.namespace) if way_of_folder(outermost, app.volumes) == DISK else (outermost, "")
+
+
+def _volume(app: App, all_uses: Sequence[_Use], members: Collection[str], ways: Ways, *, copies: bool) -> Volume:
+    """`all_uses`: of one folder, and then of those inside it."""
+    folder, *inner_folders = dict.fromkeys(use.folder for use in all_uses)
+    users = [use.workload for use in all_uses]
     uses, give_up = f"{users[0].name} uses the folder {folder} of its K3s node", f"leave-behind: [{folder}]"
     way = way_of_folder(folder, app.volumes)
     if way == COPY and not copies:
         remedy = FileEdit(to_copy=f"phases/apps.yaml: method: copy, or if the app does not need the files: {give_up}")
         refuse(app, f"{uses}, which its method does not copy", remedy)
-    names = {f"{workload.kind} {workload.namespace}/{workload.name}" for workload in users}
-    nodes = {node for data in ways.node_folders if data.name == folder and data.user in names for node in data.machines}
+    nodes = set[str]().union(*(use.nodes for use in all_uses))
     settings = app.volumes.get(folder, VolumeSettings())
     if settings.way not in ("", way):
         refuse(app, f"{uses}, so its way cannot be {settings.way}", FileEdit(to_copy=f"phases/apps.yaml: volumes: {{{folder}: {way}}}"))
-    shared = _other_user(folder, names, nodes, ways) if way == COPY else ""
-    if obstacle := _obstacle(app, folder, users, nodes) or shared:
-        keep = f"if it is on a disk with only data: volumes: {{{folder}: disk}}. Otherwise " if obstacle == shared else ""
-        fix = Fix(f"{keep}put the files into a claim or on a share, or if the app does not need them", f"phases/apps.yaml: {give_up}")
+    for inner in inner_folders:
+        if way_of_folder(inner, app.volumes) == DISK or app.volumes.get(inner) not in (None, VolumeSettings(COPY)):
+            refuse(app, f"{inner} moves as a part of {folder}", FileEdit(f"under `volumes` in phases/apps.yaml, name only {folder}"))
+    if obstacle := _obstacle(app, folder, users, nodes):
+        advice = _FOR_SEVERAL_NAMESPACES if len({user.namespace for user in users}) > 1 else "put the files into a claim or on a share"
+        fix = Fix(f"{advice}, or if the app does not need them", f"phases/apps.yaml: {give_up}")
         refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", fix)
+    if way == COPY and (others := [data for data in _users_of_its_files(folder, nodes, ways) if data.user not in members]):
+        what = f"{uses}, which cannot be copied: {others[0].user} mounts {'it too' if others[0].name == folder else others[0].name}"
+        fixes = [way_to_copy(folder, nodes, members, ways), Fix("or, only if it is on a data disk with ext4 or xfs", f"volumes: {{{folder}: disk}}")]
+        refuse(app, what, fixes)
     namespace, claim = users[0].namespace, re.sub(r"[^a-z0-9]+", "-", f"{app.name}{folder}".lower())[-_LONGEST_NAME:].strip("-")
     return Volume(
         namespace=namespace,
@@ -68,6 +104,7 @@ def _volume(app: App, folder: str, users: Sequence[Workload], ways: Ways, *, cop
         folder=folder,
         node=min(nodes),
         target_class=settings.storage_class,
+        inner_folders=tuple(inner_folders),
     )
 
 
@@ -84,12 +121,18 @@ def _obstacle(app: App, folder: str, users: Sequence[Workload], nodes: set[str])
     return "the app is installed on Talos already" if app.installed else ""
 
 
-def _other_user(folder: str, names: set[str], nodes: set[str], ways: Ways) -> str:
-    """Who sees the same files in another way. After a copy, they would no longer see each other's changes."""
-    for data in ways.node_folders:
-        is_own = data.name == folder and data.user in names
-        if not is_own and not data.machines.isdisjoint(nodes) and overlap(f":{folder}", f":{data.name}"):
-            return f"{data.user} mounts {'it too' if data.name == folder else data.name}"
+def _users_of_its_files(folder: str, nodes: Collection[str], ways: Ways) -> list[Data]:
+    """After separate copies, they would no longer see each other's changes."""
+    return [data for data in ways.node_folders if not data.machines.isdisjoint(nodes) and overlap(f":{folder}", f":{data.name}")]
+
+
+def way_to_copy(folder: str, nodes: Collection[str], members: Collection[str], ways: Ways) -> str:
+    """What the owner has to do before one claim can serve all users of a folder; "" if nothing. `members`: those of the app, as in `Data.user`."""
+    users = {data.user for data in _users_of_its_files(folder, nodes, ways)}
+    if len({ObjectKey.parse(user.replace(" ", "/", 1)).namespace for user in users}) > 1:
+        return _FOR_SEVERAL_NAMESPACES
+    if others := sorted(users.difference(members)):
+        return f"in phases/apps.yaml, make one app of it and {listed(others)} with `select` (docs/reference/volumes.md#folders-inside-each-other)"
     return ""
 
 
@@ -165,10 +208,7 @@ class MountClaims(TargetWorkloadStep):
     on_rollback = OnRollback.NOTHING
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        path = f"{WORKLOADS[self.workload].template}.spec.volumes"
-        volumes = value_at(observed.object, path) or []
-        wanted = with_claims(volumes, self.namespace, context.inventory)
-        return {} if wanted == volumes else {path: wanted}
+        return mounts_of_claims(self.workload, observed.object, self.namespace, context.inventory)
 
 
 def _storage_class(context: Context, volume: Volume) -> dict[str, str]:

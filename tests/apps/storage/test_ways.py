@@ -166,7 +166,6 @@ def test_method_copy_copies_all_but_shares_unless_the_plan_corrects_it():
         ([workload("video", WORLD)], "stateless", {}, "which its method does not copy"),
         ([workload("video", WORLD, kind="DaemonSet")], "copy", {}, "a DaemonSet has one on each node"),
         ([workload("video", WORLD), {**NODE, "metadata": {"name": "shed"}}], "copy", {}, "it can be on any of attic, shed"),
-        ([workload("video", WORLD, {"hostPath": {"path": "/srv"}})], "copy", {}, "Deployment video/video mounts /srv"),
     ],
 )
 def test_move_that_would_lose_or_separate_data_is_refused(objects, method, settings, refusal):

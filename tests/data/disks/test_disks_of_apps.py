@@ -72,11 +72,10 @@ def recipes(context):
     return forward, method.back(context.app, context.inventory)["prepared"]
 
 
-def test_init_asks_about_the_outermost_folder_and_says_that_a_copy_is_refused():
+def test_init_asks_about_the_outermost_folder():
     home = Home("home", "UTC", Contents.of(ClusterObjects.from_manifests(OBJECTS)))
     assert yaml.safe_load("\n".join(app_entry(home, home.apps[0])))["player"]["volumes"] == {"/mnt/disk": {"way": {"decide": ["copy", "disk"]}}}
-    (refusal,) = refusals(home)
-    assert refusal.startswith("player is refused with the way `copy`: player uses the folder /mnt/disk/films")
+    assert [*refusals(home)] == []
 
 
 @pytest.mark.parametrize("at_once", [False, True])

@@ -13,6 +13,11 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.proxmox.checks import paths_of
 
 _CLIENT = "portkey-migrate"
+_PROXMOX_USER = "migrate@pve"
+_ABOUT_THE_TOKEN = (
+    f"The token is {_PROXMOX_USER}!migrate=VALUE. Without --privsep 0 it has no privilege. "
+    "For `hosts: {agent: true}`, add VM.GuestAgent.Unrestricted to the role, or VM.Monitor on Proxmox VE 8."
+)
 
 
 #: What does not work without the rules, and the rules.
@@ -87,8 +92,9 @@ class Roles(NamedTuple):
             out += [Command(f"migrate roles {side} | kubectl --context ADMIN_CONTEXT apply -f -", label="Apply:"), Line()]
         if self.privileges:
             add = shell_line(["pveum", "role", "add", _CLIENT, "--privs", " ".join(self.privileges)])
-            grants = [f"pveum acl modify {path} --roles {_CLIENT} --users USER@REALM" for path in paths_of(self.privileges)]
-            out += [Line("Proxmox:", strong=True), Verbatim((add, *grants), "sh"), Line()]
+            grants = [f"pveum acl modify {path} --roles {_CLIENT} --users {_PROXMOX_USER}" for path in paths_of(self.privileges)]
+            commands = (add, f"pveum user add {_PROXMOX_USER}", *grants, f"pveum user token add {_PROXMOX_USER} migrate --privsep 0")
+            out += [Line("Proxmox:", strong=True), Verbatim(commands, "sh"), Line(_ABOUT_THE_TOKEN), Line()]
         if self.capabilities:
             caps = [word for pair in self.capabilities.items() for word in pair]
             out += [Line("Ceph:", strong=True), Verbatim((shell_line(["ceph", "auth", "get-or-create", f"client.{_CLIENT}", *caps]),), "sh")]

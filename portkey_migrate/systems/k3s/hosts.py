@@ -145,7 +145,8 @@ class Hosts:
         ran = self._run_read(Machine.of(machine), "id -u", timeout)
         *greeting, user = ran.stdout.splitlines() or [""]
         if self._login is None and ran.code:
-            return _last_line(ran), "start qemu-guest-agent on the machine, allow it guest-exec, and give the token VM.GuestAgent.Unrestricted"
+            privilege = "VM.GuestAgent.Unrestricted (VM.Monitor on Proxmox VE 8)"
+            return _last_line(ran), f"start qemu-guest-agent on the machine, allow it guest-exec, and give the token {privilege}"
         if ran.code in _NO_REPLY:  # run by hand, ssh shows an unknown host key and asks
             return _last_line(ran), Fix(to_copy=shell_line(self.command(machine, "true")))
         if ran.code:

@@ -87,7 +87,10 @@ def test_shipped_plan_needs_permissions_for_machines(migrate: Migrate, repo: Pat
     assert verbs["nodes"] >= {"patch", "delete"}
     assert verbs["pods/eviction"] == {"create"}
     assert {"VM.PowerMgmt", "VM.Allocate", "VM.Snapshot", "Datastore.AllocateSpace"} <= set(printed["proxmox"]["privileges"])
-    assert "pveum acl modify /storage" in migrate("roles").out
+    screen = migrate("roles").out
+    assert "pveum acl modify /storage --roles portkey-migrate --users migrate@pve" in screen
+    assert screen.index("pveum user add migrate@pve") < screen.index("pveum user token add migrate@pve migrate --privsep 0")
+    assert "VM.Monitor" in screen
 
 
 def test_plan_without_machines_needs_no_permission_for_them(migrate: Migrate, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

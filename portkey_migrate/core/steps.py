@@ -181,6 +181,10 @@ class Step(_Dataclass):
         """The recorded undo, with what can only be decided at the time of the rollback in its `sent_only`."""
         return undo
 
+    def seconds_to_verify(self, context: Context) -> float:
+        """`timeout`, unless the object itself says how long its controller may take."""
+        return self.timeout
+
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Checks once whether the change, or its undo, has taken effect."""
         status = change.compare(context.get(change.ref))

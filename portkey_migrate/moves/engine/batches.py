@@ -38,7 +38,7 @@ class Batches:
         applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
         step = step_of(item)
         for_pods = seconds_for_pods(self.run.context) if step.pod_start in (PodStart.AWAITED, PodStart.TOGETHER) else 0.0
-        timeout = max(step.timeout if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
+        timeout = max(step.seconds_to_verify(self.run.context) if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
         self._sent_ahead[row.n] = applied
         result = applied.kept or self.run.wait_for(row, partial(self._verify_batch, row.n, item), timeout)
         applied = self._sent_ahead.pop(row.n)  # it can have been sent again

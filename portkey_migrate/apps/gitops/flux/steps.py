@@ -19,6 +19,7 @@ from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustom
 from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.objects.object_rules import SUSPENDED
 from portkey_migrate.apps.platform.shared_deployers import waiting_for
+from portkey_migrate.apps.storage.volsync import seconds
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, value_at
@@ -125,6 +126,12 @@ class ResumeFlux(_FluxStep):
             require_all_kinds(context)
         original = read_kustomizations(context).by_key.get(self._original(context)) if deployer_of(copy) is None else None
         return {f"spec.{field}": value for field, value in original.beside(copy).differences().items()} if original is not None else {}
+
+    def seconds_to_verify(self, context: Context) -> float:
+        """Flux upgrades each copied release, and waits for its Pods. A Kustomization can wait too. Five minutes are the default of a release."""
+        spec = value_at(context.get(self.ref(context)).object, "spec") or {}
+        waits = self.object_kind == RELEASE or spec.get("wait") or spec.get("healthChecks")
+        return self.timeout + (seconds(value_at(spec, "upgrade.timeout") or spec.get("timeout") or "5m") if waits else 0.0)
 
     def waits_for(self, context: Context) -> list[str]:
         return waiting_for(context, self.ref(context), self.name, name_on_source=self._original(context).name)

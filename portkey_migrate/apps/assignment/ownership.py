@@ -12,7 +12,7 @@ from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS, INSTANCE, 
 from portkey_migrate.apps.assignment.external import ExternalServices
 from portkey_migrate.apps.assignment.objects import CLAIM, ObjectIndex, is_common_namespace, labels_of, prefixes, short_kind
 from portkey_migrate.apps.assignment.platform_parts import is_platform_object
-from portkey_migrate.apps.assignment.references import POD_SELECTORS, References
+from portkey_migrate.apps.assignment.references import POD_SELECTORS, References, subjects_of
 from portkey_migrate.apps.network.routes import ROUTE_KINDS, other_backends, rules_of
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import value_at
@@ -58,6 +58,9 @@ class Ownership:
             if key in index.objects and key not in self.users:
                 self._spread(user, [key])
         self._assign_deployers()
+        # On Talos, these would give their roles to whoever creates an account of that name.
+        for key in filter(self._binds_deleted_accounts, index.of_kind("RoleBinding", "ClusterRoleBinding")):
+            self.users.setdefault(key, {PLATFORM})
         self._assign_the_rest()
 
     def share_external_services(self, external: ExternalServices) -> None:
@@ -108,6 +111,14 @@ class Ownership:
                 leads_elsewhere = key.kind in ROUTE_KINDS and bool(other_backends(index.objects[key]))
                 for user in set(users) - {PLATFORM} if leads_elsewhere else users:
                     self._spread(user, [key], earlier)
+
+    def _binds_deleted_accounts(self, key: ObjectKey) -> bool:
+        """Whether no subject of a binding that was made by hand exists. The account `default` shows that those of a namespace were read."""
+        if self._deployers.release_of(key) or self._deployers.source_of(key):
+            return False
+        objects = self._index.objects
+        subjects = subjects_of(key, objects[key])
+        return bool(subjects) and all(subject not in objects and subject._replace(name="default") in objects for subject in subjects)
 
     def _guess(self, key: ObjectKey) -> Collection[str]:
         """The users of an object to which no workload refers."""

@@ -8,9 +8,9 @@ from fnmatch import fnmatchcase
 from functools import cache
 from typing import Any
 
-from portkey_migrate.apps.assignment.deployers import Deployers
+from portkey_migrate.apps.assignment.deployers import K3S_CHART, Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, Pods, annotations_of, labels_of, prefixes, short_kind
-from portkey_migrate.apps.assignment.references import References
+from portkey_migrate.apps.assignment.references import References, subjects_of
 from portkey_migrate.core.cluster.programs import image_name, running_programs
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.groups import grouped
@@ -127,7 +127,14 @@ def is_platform_object(key: ObjectKey, index: ObjectIndex) -> bool:
         or (key.kind, key.name) == ("ConfigMap", "kube-root-ca.crt")
         or (key.namespace, key.name) == ("default", "kubernetes")
         or (key.kind == "Secret" and _is_generated_token(key, manifest))
+        or all(_installs_a_chart(account, index) for account in subjects_of(key, manifest) or [key])
     )
+
+
+def _installs_a_chart(account: ObjectKey, index: ObjectIndex) -> bool:
+    """K3s runs Helm for each HelmChart with an account that is `cluster-admin`. Nothing on Talos uses it (facts/k3s#the-account-of-a-helmchart)."""
+    is_named_so = account.kind == "ServiceAccount" and account.name.startswith("helm-")
+    return is_named_so and ObjectKey(K3S_CHART, account.namespace, account.name.removeprefix("helm-")) in index.objects
 
 
 def _is_generated_token(key: ObjectKey, manifest: Mapping[str, Any]) -> bool:

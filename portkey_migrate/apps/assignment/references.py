@@ -61,6 +61,12 @@ _NETWORKS = "k8s.v1.cni.cncf.io/networks"
 _SUFFIX = re.compile(r"(refs?|name|s)$")
 
 
+def subjects_of(key: ObjectKey, manifest: Object) -> list[ObjectKey]:
+    """The accounts, users and groups to which a binding gives its role. Any other object has none."""
+    subjects = manifest.get("subjects") if key.kind in ("RoleBinding", "ClusterRoleBinding") else None
+    return [ObjectKey(subject.get("kind", ""), subject.get("namespace") or key.namespace, subject["name"]) for subject in subjects or ()]
+
+
 class References:
     """For each object, the objects that go with it."""
 
@@ -144,9 +150,9 @@ class References:
 
     def _binding(self, key: ObjectKey, binding: Object) -> None:
         self._needs(key, value_at(binding, "roleRef.kind") or "", value_at(binding, "roleRef.name"))
-        for subject in binding.get("subjects") or []:
-            if subject.get("kind") == "ServiceAccount":
-                self._link(ObjectKey("ServiceAccount", subject.get("namespace") or key.namespace, subject["name"]), key)
+        for subject in subjects_of(key, binding):
+            if subject.kind == "ServiceAccount":
+                self._link(subject, key)
 
     def _account(self, key: ObjectKey, account: Object) -> None:
         for secret in account.get("imagePullSecrets") or []:

@@ -27,6 +27,17 @@ def planned_values(plan: Plan) -> dict[str, Any]:
     return reduce(helm.merged, layers, dict[str, Any]())
 
 
+def lacks_gateway_api(plan: Plan) -> bool:
+    """Whether the plan states all values of Cilium, and none of them lets it serve Gateways."""
+    for task in plan.tasks.values():
+        for installation in helm.installations(task.commands.run):
+            has_other_files = not all(file.startswith("{plan}") for file in installation.values_of("--values"))
+            if installation.release == RELEASE and (has_other_files or "gatewayAPI" in str(task.commands.run)):
+                return False
+    values = planned_values(plan)
+    return bool(values) and not value_at(values, "gatewayAPI.enabled")
+
+
 def serves_at_nodes(plan: Plan) -> bool:
     """Whether each Service of type LoadBalancer gets the addresses of the nodes, as with ServiceLB."""
     values = planned_values(plan)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
 
+from portkey_migrate.core.cluster.load_balancer_classes import is_class_of_the_lan
 from portkey_migrate.core.model import flatten, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import VALUES_OF_K3S, Words
@@ -20,7 +21,7 @@ DEPLOYED = "deployed"
 #: The kind in the key of a Helm release, which is no object.
 RELEASE = "release"
 #: The path of a value with which a Service asks for an address, or for a pool of addresses.
-_ADDRESS_REQUEST = re.compile(r"(?i)(^|[./])(loadBalancerIPs?|loadBalancerClass|externalIPs|clusterIPs?|address-pool|lb-ipam-ips|io/ips)$")
+_ADDRESS_REQUEST = re.compile(r"(?i)(^|[./])(loadBalancerIPs?|externalIPs|clusterIPs?|address-pool|lb-ipam-ips|io/ips)$")
 
 _SHORT = {"-n": "--namespace", "-f": "--values", "-o": "--output", "-l": "--labels"}
 # The options that take a value, by what they are for (facts/platform-components#helm).
@@ -231,7 +232,13 @@ def with_values(command: Sequence[str], values: Mapping[str, Any]) -> tuple[Word
 
 def address_requests(values: Mapping[str, Any]) -> list[str]:
     """The paths of the values that would make both clusters announce one address."""
-    return [path for path, value in flatten(values).items() if value and value != "None" and _ADDRESS_REQUEST.search(path)]
+    requests = [path for path, value in flatten(values).items() if value and value != "None" and _ADDRESS_REQUEST.search(path)]
+    return requests + [path for path, name in load_balancer_classes(values).items() if is_class_of_the_lan(name)]
+
+
+def load_balancer_classes(values: Mapping[str, Any]) -> dict[str, str]:
+    """The classes that values give to Services, by path."""
+    return {path: str(value) for path, value in flatten(values).items() if value and path.rpartition(".")[2] == "loadBalancerClass"}
 
 
 def merged(first: Mapping[str, Any], second: Mapping[str, Any]) -> dict[str, Any]:

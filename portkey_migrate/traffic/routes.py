@@ -11,7 +11,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.deployers import INSTANCE
 from portkey_migrate.apps.assignment.objects import annotations_of, labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.network.route_addresses import GATEWAY, TRAEFIK, readable, route_servers
+from portkey_migrate.apps.network.route_addresses import GATEWAY, TRAEFIK, is_served_by_cilium, readable, route_servers
 from portkey_migrate.apps.network.routes import (
     ANY_HOST,
     GATEWAY_ROUTES,
@@ -25,6 +25,7 @@ from portkey_migrate.apps.network.routes import (
 )
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.platform.installed import applied_documents
 from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
@@ -157,19 +158,31 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
     """Counts on the usual class of the planned controller, and on the classes and Gateways that tasks bring."""
     usual = () if planned == "none" else ("", planned, f"IngressClass//{planned.removeprefix('ingress-')}")
     brought = {*usual, *_brought_by_tasks(context)}
-    needed = dict.fromkeys(host.served_by for host in hosts if host.served_by not in brought)
+    without_cilium = {host.served_by for host in hosts if _lacks_cilium(context, host.served_by)}
+    needed = dict.fromkeys(host.served_by for host in hosts if host.served_by not in brought - without_cilium)
     # With both clusters running, this check sees Talos itself before the app moves.
-    if context.plan.all_at_once is not None and (lost := [server for server in needed if _cannot_arrive(context, server)]):
+    if context.plan.all_at_once is not None and (
+        lost := [server for server in needed if server in without_cilium or _cannot_arrive(context, server)]
+    ):
         what = f"the routes of the app need {listed([*map(_named, lost)])}, which the plan does not give to Talos"
         tasks = listed([f"install-{ObjectKey.parse(server).name}" for server in lost])
         fix = f"install that with a task of the plan, named {tasks}, before the apps start on Talos"
         if str(_CLASS_OF_CILIUM) in lost:
             fix = "add the values of `ingressController` that Cilium has on K3s to talos/cilium.yaml"
+        if without_cilium:
+            fix = "write a plan into another folder with `migrate init`, and take its `gatewayAPI` in talos/cilium.yaml and its tasks for Gateways"
         return known_loss(context, "routes", what, fix, value=len(lost), threshold=0, cluster="target")
     if others := [*map(_named, needed)]:
         fix = "install them on Talos before the app moves, for example with a task of the plan"
         return warn(f"the routes of the app need {listed(others)} on Talos", fix, value=len(others), threshold=0, cluster="target")
     return ok("the plan gives Talos what the routes of the app need", value=0, threshold=0, cluster="target")
+
+
+def _lacks_cilium(context: Context, served_by: str) -> bool:
+    """Whether Cilium serves a Gateway on K3s, and the Cilium of the plan would ignore its copy."""
+    if not served_by.startswith(GATEWAY) or not cilium.lacks_gateway_api(context.plan):
+        return False
+    return is_served_by_cilium(ObjectKey.parse(served_by), read_assignment(context, context.app).objects)
 
 
 def _cannot_arrive(context: Context, served_by: str) -> bool:
@@ -200,6 +213,9 @@ def _brought_by_tasks(context: Context) -> Iterator[str]:
     """A release with the values of K3s creates the IngressClass that it has there, unless the task names another one."""
     tasks = list(context.plan.tasks.values())
     yield from map(str, carried_settings(tasks))
+    for document in applied_documents(tasks, context.plan.home):
+        if document.get("kind") == "Gateway":
+            yield f"{GATEWAY}/{value_at(document, 'metadata.namespace')}/{value_at(document, 'metadata.name')}"
     for installation in (found for task in tasks for found in helm.installations(task.commands.run)):
         if name := installation.overrides.get("controller.ingressClassResource.name"):
             yield f"IngressClass//{name}"

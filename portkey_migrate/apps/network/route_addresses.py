@@ -235,6 +235,13 @@ def object_if_served(context: Context, ref: Ref) -> Manifest | None:
         return None
 
 
+def is_served_by_cilium(key: ObjectKey, objects: Mapping[ObjectKey, Manifest]) -> bool:
+    """Whether an object is a Gateway or a GatewayClass whose controller is Cilium."""
+    if key.kind == GATEWAY:
+        key = ObjectKey(GATEWAY_CLASS, "", str(value_at(objects.get(key), "spec.gatewayClassName")))
+    return bool(value_at(objects.get(key), "spec.controllerName") == "io.cilium/gateway-controller")
+
+
 def _gateway_key(route: ObjectKey, parent: Manifest) -> ObjectKey:
     return ObjectKey(GATEWAY, parent.get("namespace") or route.namespace, str(parent.get("name")))
 

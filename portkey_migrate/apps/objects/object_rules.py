@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from portkey_migrate.apps.network.routes import GATEWAY_API, ROUTE_KINDS, TRAEFIK_GROUPS
+from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.core.model import Fields, escape_key, flatten
 
@@ -122,12 +123,15 @@ def cleaned(kind: str, original: Manifest) -> dict[str, Any]:
     content = {key: value for key, value in original.items() if key not in ("apiVersion", "kind", "metadata", "status")}
     if clean := rule_of(kind).clean:
         clean(content)
+    if kind == "Service" and (name := private_class(original)):
+        content["spec"]["loadBalancerClass"] = name
     return flatten(content) | carried_metadata(original)
 
 
 def comparable(kind: str, content: Fields) -> dict[str, Any]:
     """The fields of `cleaned` that say what an object does. Controllers keep notes in annotations, which are settings only for an Ingress."""
-    ignored = (REPLICAS, *rule_of(kind).stopped, f"spec.template.metadata.annotations.{escape_key('kubectl.kubernetes.io/restartedAt')}")
+    # The digests in the journals of earlier releases lack the class of a Service. `addresses-can-move` compares it.
+    ignored = (REPLICAS, CLASS, *rule_of(kind).stopped, f"spec.template.metadata.annotations.{escape_key('kubectl.kubernetes.io/restartedAt')}")
     has_notes = kind != "Ingress"
     kept = {path: value for path, value in content.items() if path not in ignored and value not in (None, {}, [])}
     return {path: value for path, value in kept.items() if not (has_notes and path.startswith("metadata.annotations."))}

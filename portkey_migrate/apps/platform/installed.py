@@ -99,11 +99,16 @@ def documents_in(word: str, home: str) -> list[Object]:
     return documents_in_file(Path(home, path)) if is_in_the_plan else []
 
 
+def applied_documents(tasks: Iterable[Task], home: str) -> Iterator[Object]:
+    """The objects in the files beside the plan that these tasks apply to Talos."""
+    for _, words in commands_for_talos(tasks):
+        for word in words if is_kubectl_apply(words) else ():
+            yield from documents_in(word, home)
+
+
 def planned_profiles(tasks: Sequence[Task], home: str) -> dict[str, str]:
     """The profile of Pod Security that these tasks give to each namespace."""
-    commands = (words for _, words in commands_for_talos(tasks) if is_kubectl_apply(words))
-    documents = (document for words in commands for word in words for document in documents_in(word, home))
-    return profiles_of(document for document in documents if document.get("kind") == "Namespace")
+    return profiles_of(document for document in applied_documents(tasks, home) if document.get("kind") == "Namespace")
 
 
 def profiles_of(namespaces: Iterable[Object | None]) -> dict[str, str]:

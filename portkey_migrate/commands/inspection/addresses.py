@@ -8,6 +8,7 @@ from typing import Any
 
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.kept import moves_with_its_app
@@ -38,7 +39,7 @@ def _published(home: Home) -> dict[ObjectKey, list[str]]:
         found = pools.ipv4_network(address)
         return found is not None and (any(map(found.subnet_of, networks)) or pools.is_of_a_pool(address, home.assignment))
 
-    services = home.assignment.index.of_kind("Service") if networks else ()
+    services = [key for key in home.assignment.index.of_kind("Service") if networks and not private_class(home.assignment.objects[key])]
     return {key: local for key in services if (local := list(filter(is_local, published_addresses(home.assignment.objects[key]))))}
 
 

@@ -11,7 +11,7 @@ from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
 from portkey_migrate.apps.workloads.pod_security import needs_privileged
-from portkey_migrate.commands.inspection import monitoring, rook
+from portkey_migrate.commands.inspection import cilium, monitoring, platform_services, rook
 from portkey_migrate.commands.inspection.home import Home, describe, gives_addresses
 from portkey_migrate.commands.inspection.other_components import OtherComponent, other_components
 from portkey_migrate.commands.inspection.overrides import overrides_of
@@ -141,6 +141,8 @@ def doubts(home: Home) -> Iterator[str]:
         if release.deployer is not None and value_at(home.source.cluster.get(release.deployer), "spec.postRenderers"):
             yield f"{release.name} is installed without the postRenderers of its HelmRelease."
     yield from Settings(home, found).left_behind(possible)
+    yield from platform_services.doubts(home, found)
+    yield from cilium.doubts(home)
 
 
 def _version_doubt(release: Release) -> str:
@@ -188,7 +190,8 @@ def tasks(home: Home) -> Iterator[Item]:
     found = releases(home)
     settings = Settings(home, found)
     yield from _allow_host_access(home)
-    yield from _copy_task("copy-gateway-api", settings.definitions, "before the charts that need its definitions")
+    if not cilium.gateways(home):
+        yield from _copy_task("copy-gateway-api", settings.definitions, "before the charts that need its definitions")
     yield from _copy_task("copy-monitoring-api", monitoring.definitions(home), "before the charts that have monitors")
     if home.generated_secrets:
         yield Item({"task": "seed-global-secrets"}, "before their generator, which would make new passwords")
@@ -208,10 +211,23 @@ def tasks(home: Home) -> Iterator[Item]:
         yield Item({"task": f"install-{name}"[:63].rstrip("-"), **_install(release, home)}, _comment(release))
     copied = [key for key in settings.copied if key != CUSTOM_DNS or not _forwards_all_names_to_an_app(home)]
     yield from _copy_task("copy-platform-settings", copied, "as K3s has them when the task runs")
+    if cilium.with_new_addresses(home):
+        file = ["--filename", f"{{plan}}/{cilium.GATEWAYS_FILE}"]
+        yield Item({"task": "create-gateways", "run": [*KUBECTL, "apply", "--server-side", *file], "done": [*KUBECTL, "get", *file]})
     for other in other_components(home, found):
         yield from (Item({"task": "", "component": other.name} | item.values, item.comment) for item in _carry(other, home))
     yield from _storage(home)
     yield from _installed_apps(home)
+
+
+def tasks_before_cilium(home: Home) -> Iterator[Item]:
+    """Cilium looks for the definitions of the Gateway API only when it starts."""
+    if published := cilium.published_definitions(home):
+        run = [[*KUBECTL, "apply", "--server-side", "--filename", address] for address in published.values()]
+        done = [*KUBECTL, "wait", "--for=condition=Established", *(f"crd/{name}" for name in published), "--timeout=5s"]
+        yield Item({"task": "install-gateway-api", "run": run, "done": done}, "this Cilium serves no Gateway with the definitions of K3s")
+    elif cilium.gateways(home):
+        yield from _copy_task("copy-gateway-api", Settings(home, releases(home)).definitions, "before Cilium, which needs them when it starts")
 
 
 def tasks_after_dns(home: Home) -> Iterator[Item]:
@@ -292,7 +308,9 @@ def _install(release: Release, home: Home) -> dict[str, Any]:
     elif release.deployer is None and release.namespace.removesuffix("-system") == release.name.removesuffix("-system"):
         done = [*in_namespace, "wait", "--for=condition=Available", "deployment", "--all", "--timeout=5s"]
     else:
-        run, done = [*run, "--wait"], ["helm", "history", release.name, "--namespace", release.namespace, "--kube-context", "{target}"]
+        # Helm would wait for the address of a private Service, whose controller comes later.
+        run += [] if platform_services.has_private_service(release, home) else ["--wait"]
+        done = ["helm", "history", release.name, "--namespace", release.namespace, "--kube-context", "{target}"]
     if release.folder and component.definitions:
         run = [[*KUBECTL, "apply", "--server-side", "--filename", component.definitions.format(version=release.published_version)], run]
     overrides = overrides_of(release, home)

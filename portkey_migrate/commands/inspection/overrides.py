@@ -17,12 +17,14 @@ from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.addresses import kept, of_machines
 from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.inspection.platform_services import service_values
 from portkey_migrate.commands.inspection.products import MONITORING, components
 from portkey_migrate.commands.inspection.releases import GITOPS, Release, charts_of
+from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.model import flatten, value_at
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.yaml_writer import decide
-from portkey_migrate.systems.helm import address_requests, texts_in
+from portkey_migrate.systems.helm import address_requests, load_balancer_classes, texts_in
 
 #: The networks of Pods and of Services: the defaults of K3s, each with what `migrate init` proposes for Talos.
 PODS, SERVICES = "10.44.0.0/16", "10.45.0.0/16"
@@ -49,7 +51,9 @@ class Override(NamedTuple):
 def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     """The overrides of a release, by the path of each value."""
     values = flatten(release.values)
-    found = {path: _address_on_talos(path, values[path], home) for path in address_requests(release.values)}
+    replaced = {value_at(service, CLASS) for service in home.source.all("Service") if not private_class(service)}
+    classes = [path for path, name in load_balancer_classes(release.values).items() if name in replaced]
+    found = {path: _address_on_talos(path, values[path], home) for path in (*address_requests(release.values), *classes)}
     for path, value in values.items():
         if value and release.component.name in GITOPS and (root := DEPLOYS_APPS.match(path)):
             found[root[0]] = Override(None, "could start apps before their turn")
@@ -83,6 +87,7 @@ def _has_monitoring_api(release: Release, home: Home) -> bool:
 
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
     yield from release.component.overrides
+    yield from ((path, value, "as on K3s") for path, value in service_values(release, home).items())
     if release.is_built_by_k3s and release.chart == "traefik":
         yield from _for_published_traefik(release, home)
     if found := release.ingress_class:

@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.objects import labels_of, short_kind
+from portkey_migrate.apps.assignment.objects import Object, labels_of, short_kind
 from portkey_migrate.apps.network.routes import GATEWAY_API
 from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import in_order
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
-from portkey_migrate.commands.inspection import rook
+from portkey_migrate.commands.inspection import cilium, platform_services, rook
 from portkey_migrate.commands.inspection.home import Home, describe
 from portkey_migrate.commands.inspection.overrides import traces_of_k3s
 from portkey_migrate.commands.inspection.products import ROOK
@@ -69,9 +69,15 @@ def _gateway_definitions(home: Home, releases: Sequence[Release]) -> list[Object
     values = (item for release in releases for item in flatten(release.values).items())
     is_switched_on = any(value and _GATEWAY_SWITCH.search(f"{path} {value}") for path, value in values)
     has_objects = any(group_and_kind(kind)[0] == GATEWAY_API for kind in home.source.objects)
-    if home.talos_serves(GATEWAY_API) or not (is_switched_on or has_objects):
+    if home.talos_serves(GATEWAY_API) or cilium.published_definitions(home) or not (is_switched_on or has_objects):
         return []
     return sorted(key for key in home.assignment.index.of_kind(DEFINITION) if key.name.endswith((f".{GATEWAY_API}", ".gateway.networking.x-k8s.io")))
+
+
+def _is_rendered(manifest: Object) -> bool:
+    """Whether an object has the labels of a chart, in their present or their older form. Argo CD renders charts without a release."""
+    labels = labels_of(manifest)
+    return "helm.sh/chart" in labels or ("chart" in labels and labels.get("heritage") == "Helm")
 
 
 class Settings:
@@ -92,9 +98,11 @@ class Settings:
         named.update(key for key in self._assignment.index.of_kind("StorageClass") if self._is_served_by_rook(self._content(key)))
         self.for_charts = sorted(key for key in named if self._is_missing(key) and (key.kind != "StorageClass" or self._can_copy(key)))
         own = [key for key in self._assignment.keys("platform") if self._is_setting(key) and self._is_missing(key)]
-        wanted = self._with_needs([*filter(self._can_copy, own), *self.for_charts]).difference(self.for_charts)
+        from_a_file = cilium.with_new_addresses(home)
+        wanted = self._with_needs([*filter(self._can_copy, own), *self.for_charts]).difference(self.for_charts, from_a_file)
+        wanted.update(platform_services.added_by_hand(home, releases))
         self.copied = [ObjectKey.parse(name) for name in in_order(sorted(map(str, wanted)))]
-        self._left = [key for key in own if key not in wanted and key not in self.for_charts]
+        self._left = [key for key in own if key not in wanted and key not in (*self.for_charts, *from_a_file)]
 
     def left_behind(self, releases: Sequence[Release]) -> Iterator[str]:
         """One sentence for each consequence. `releases`: all that the plan can install. The templates of the owner often set no label."""
@@ -116,9 +124,9 @@ class Settings:
         (group, kind), manifest = group_and_kind(key.kind), self._assignment.objects[key]
         if key in self._assignment.index.owners or key in self._assignment.index.made_by_migrate:
             return False
-        if key == CUSTOM_DNS or (group in _COPIED and kind in _COPIED[group][1].split()):
+        if key == CUSTOM_DNS or key.kind == cilium.CLASS_SETTINGS or (group in _COPIED and kind in _COPIED[group][1].split()):
             return True
-        is_of_a_chart = "helm.sh/chart" in labels_of(manifest) or self._assignment.deployers.release_of(key)
+        is_of_a_chart = _is_rendered(manifest) or self._assignment.deployers.release_of(key)
         return (kind == "Ingress" or not is_kubernetes_group(group)) and not is_of_a_chart and not _NO_SETTING.fullmatch(f"{kind}.{group}")
 
     def _is_missing(self, key: ObjectKey) -> bool:
@@ -126,7 +134,7 @@ class Settings:
         deployers, target = self._assignment.deployers, self._home.on_talos
         of_product = key.kind == "StorageClass" and _DRIVERS.get(key.name.removesuffix("-static")) in self._products
         # An Application can have other sources beside its chart.
-        is_rendered = key.kind in _NEEDED or "helm.sh/chart" in labels_of(self._assignment.objects[key])
+        is_rendered = key.kind in _NEEDED or _is_rendered(self._assignment.objects[key])
         of_chart = deployers.release_of(key) in self._deployers or (is_rendered and deployers.source_of(key) in self._deployers)
         if key.kind == "StorageClass" and self._is_served_by_rook(self._content(key)):
             of_chart = False  # the chart renders a class only with its pool
@@ -135,6 +143,8 @@ class Settings:
     def _can_copy(self, key: ObjectKey) -> bool:
         """Whether an object works on Talos as it is, and takes nothing from K3s."""
         (group, kind), content = group_and_kind(key.kind), self._content(key)
+        if cilium.will_serve(key, self._home) and (kind == "Gateway" or not address_requests(content)):
+            return True
         if traces_of_k3s(content, self._home) or address_requests(content) or value_at(content, "spec.addresses"):
             return False
         if key == CUSTOM_DNS:
@@ -143,7 +153,7 @@ class Settings:
             return False
         product, kinds, _ = _COPIED.get(group, ("", "", ""))
         is_served = kind == "StorageClass" or product in self._products or self._home.talos_serves(group)
-        is_served = is_served or (group == GATEWAY_API and bool(self.definitions) and "traefik" in self._products)
+        is_served = is_served or (group == GATEWAY_API and bool(self.definitions or cilium.gateways(self._home)) and "traefik" in self._products)
         return group in _COPIED and kind in (*kinds.split(), *_MAKERS) and is_served
 
     def _has_storage_for(self, storage_class: dict[str, Any]) -> bool:

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, TextIO, cast
 
 from portkey_migrate.apps.platform.installation import CHART, Outcome
+from portkey_migrate.core.cluster.load_balancer_classes import is_class_of_a_vpn
 from portkey_migrate.core.errors import Blocked, Interrupted, NoReply, NoTarget, NotServed, SendRefused, Unreachable, Usage
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.model import Change, Observation, Ref, flatten
@@ -171,6 +172,11 @@ class Commands(System):
         if requests := [path for path in helm.address_requests(values) if path not in installation.overrides]:
             fix = f"Add `{requests[0]}: null` to `overrides` of the task, then run: migrate rollback task {run.task}"
             raise CommandFailed(1, f"helm was not started, because Talos would ask for an address of K3s. {fix}", connection_failed=False)
+        for path, name in helm.load_balancer_classes(values).items():
+            if is_class_of_a_vpn(name) and installation.overrides.get(path, name) is None:  # as earlier releases have written it
+                what = f"without the class {name}, Talos would offer a private Service to your network"
+                fix = f"Delete `{path}: null` from `overrides` of {installation.release}, then run: migrate rollback task {run.task}"
+                raise CommandFailed(1, f"helm was not started, because {what}. {fix}", connection_failed=False)
         return run._replace(values=values)
 
     def _download(self, run: _Run, words: Sequence[str]) -> None:

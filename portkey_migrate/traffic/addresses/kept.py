@@ -8,9 +8,10 @@ from typing import NamedTuple
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.platform.installed import commands_for_talos, documents_in, is_kubectl_apply
+from portkey_migrate.apps.platform.installed import applied_documents, commands_for_talos
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Plan, value_at
@@ -54,7 +55,10 @@ def addresses_are_kept(context: Context) -> CheckResult:
     for subject, endings in by_subject.items():
         names = [f"{ending.address} (Service {_name(ending.service)})" for ending in endings]
         what = f"Talos will not answer at {listed(names, len(names))}, so DNS records, port forwardings and clients need another address"
-        problems.append(known_loss(context, _LOSS, what, dict.fromkeys(ending.remedy for ending in endings), subject=subject, edition=EDITION_2))
+        for name in sorted({private_class(assignment.objects[ending.service]) for ending in endings} - {""}):
+            what += f". The class {name} stays, so only its controller on Talos can give a new one"
+        remedies = dict.fromkeys(ending.remedy for ending in endings if ending.remedy)
+        problems.append(known_loss(context, _LOSS, what, remedies, subject=subject, edition=EDITION_2))
     return counted(problems, "each Service keeps its addresses", "source")
 
 
@@ -98,7 +102,9 @@ def _endings(assignment: Assignment, plan: Plan) -> Iterator[_Ending]:
             if address in kept:
                 continue
             remedy = f"on K3s, give {_name(key)} one address of its own, from a pool or of a machine, and point its clients there"
-            if address in of_machines:
+            if private_class(assignment.objects[key]):
+                remedy = ""  # each other address would open it to the network
+            elif address in of_machines:
                 remedy = f"let {_name(key)} have `externalIPs: [{address}]` on K3s, and no task that overrides them"
             elif planned and not assignment.places[key].apps:
                 remedy = f"reserve {address} for {_name(key)} in talos/load-balancer.yaml, as in docs/guides/dns-and-addresses.md"
@@ -113,9 +119,8 @@ def moves_with_its_app(service: ObjectKey, assignment: Assignment, installed: se
 
 def _planned_pools(plan: Plan) -> Iterator[pools.Pool]:
     products = {product.pool_kind: product for product in pools.LOAD_BALANCERS}
-    for _, words in commands_for_talos(plan.tasks.values()):
-        for word in words if is_kubectl_apply(words) else ():
-            yield from (pools.Pool(products[found["kind"]], found) for found in documents_in(word, plan.home) if found.get("kind") in products)
+    documents = applied_documents(plan.tasks.values(), plan.home)
+    return (pools.Pool(products[found["kind"]], found) for found in documents if found.get("kind") in products)
 
 
 def _drops_external_ips(service: ObjectKey, plan: Plan) -> bool:
@@ -131,6 +136,7 @@ def _shared_ports(assignment: Assignment) -> Iterator[CheckResult]:
     """ServiceLB lets the second Service with a port wait. Cilium gives both the addresses, and either can get the connections."""
     holders = dict(_PORTS_OF_TALOS)
     balanced = [key for key in _services(assignment) if value_at(assignment.objects[key], "spec.type") == "LoadBalancer"]
+    balanced = [key for key in balanced if not private_class(assignment.objects[key])]
     for key in sorted(balanced, key=lambda key: not published_addresses(assignment.objects[key])):
         name = f"Service {_name(key)}"
         for port in value_at(assignment.objects[key], "spec.ports") or ():

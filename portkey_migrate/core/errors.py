@@ -146,10 +146,14 @@ class Blocked(Refused):
     code = "PKM-0342"
 
 
+@dataclass(eq=False, repr=False, kw_only=True)
 class NotServed(Blocked):
     """A cluster has no API for a kind, for example because Argo CD is not installed. An empty list is not this error."""
 
     code = "PKM-0343"
+
+    side: str = ""
+    kind: str = ""
 
 
 class NoMethod(Refused):

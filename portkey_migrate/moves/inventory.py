@@ -14,6 +14,7 @@ from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment, refuse, require_all_kinds
 from portkey_migrate.apps.local_time.copies import with_time_zone
 from portkey_migrate.apps.network.route_addresses import controller_address
+from portkey_migrate.apps.nodes.machine_data import HOST_PATHS
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.secrets import required_secrets
 from portkey_migrate.apps.platform import platforms
@@ -21,8 +22,8 @@ from portkey_migrate.apps.workloads.members import Workload, claims_of, members_
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import App, AppInventory, Database
+from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.model import App, AppInventory, Database, Plan
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.data.discovery import read_data
@@ -41,6 +42,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         require_all_kinds(context)
     except Blocked as error:
         refuse(app, f"its objects are not known: {error.what}", error.advice)
+    _refuse_folders_with_two_fates(app, context.plan)
     assignment = read_assignment(context, app)
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
     hosts = read_hosts(app, assignment, workloads, context)
@@ -111,6 +113,14 @@ def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[
         if (claim.namespace, claim.name) not in known:
             fix = Fix("use a method that moves data, or give the claim up in phases/apps.yaml", f"leave-behind: [{claim}]")
             refuse(app, f"its claim {claim.namespace}/{claim.name} would not move", fix)
+
+
+def _refuse_folders_with_two_fates(app: App, plan: Plan) -> None:
+    """`leave-behind` of the whole plan would win over the way of a folder, and the app would start with an empty one."""
+    for folder in (folder.rstrip("/") for folder in plan.leave_behind.get(HOST_PATHS, ())):
+        if folder in app.volumes and folder not in app.leave_behind:
+            fix = FileEdit(f"remove {folder} from `leave-behind` in phases/migration.yaml")
+            refuse(app, f"the plan both moves its folder {folder} ({app.where}) and leaves it behind", fix)
 
 
 def _refuse_equal_names(app: App, inventory: AppInventory) -> None:

@@ -61,7 +61,7 @@ from portkey_migrate.machines.talos import installation as talos_installation
 from portkey_migrate.machines.talos import steps as talos_steps
 from portkey_migrate.moves.evening import dry_runs, image_sources, pulls
 from portkey_migrate.moves.finish import leftovers
-from portkey_migrate.moves.readiness import permissions, prerequisites, whole_plan
+from portkey_migrate.moves.readiness import mixed_machines, permissions, prerequisites, whole_plan
 from portkey_migrate.moves.recipes import adopted
 from portkey_migrate.moves.rollback import checks as rollback_checks
 from portkey_migrate.moves.trial import exports as trial_exports
@@ -103,7 +103,7 @@ MODULES = (
     proxmox_checks, devices, restore, snapshots, proxmox_steps,
     talos_checks, corrections, talos_disks, talos_installation, reachability, talos_steps,
     # moves
-    dry_runs, image_sources, pulls,
+    dry_runs, image_sources, pulls, mixed_machines,
     leftovers, permissions, prerequisites, whole_plan, adopted, rollback_checks, trial_exports, trial_steps, trial_volumes,
 )  # fmt: skip
 

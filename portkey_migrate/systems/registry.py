@@ -1,13 +1,13 @@
-"""Asks a registry whether it has an image, without credentials (facts/talos#the-installer-image)."""
+"""Asks a registry whether it has an image, and for which processors, without credentials (facts/talos#the-installer-image)."""
 
 from __future__ import annotations
 
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import NamedTuple, cast
+from typing import Any, NamedTuple, cast
 from urllib.parse import urlencode
 
 from portkey_migrate.core.cluster.context import Context
@@ -53,21 +53,50 @@ class Registry(System):
     """It has no objects."""
 
     transport: Transport
+    timeout: float = _TIMEOUT
+    _silent: dict[str, str] = field(default_factory=dict)  # the hosts that `architectures` does not wait for again, each with the error
 
     def has(self, image: Image) -> bool:
         """Raises `Unreachable` unless the answer is definite."""
-        url, headers = f"https://{image.host}/v2/{image.repository}/manifests/{image.reference}", {"Accept": ", ".join(_MANIFESTS)}
-        reply = self._get(url, headers)
-        if reply.status == HTTPStatus.UNAUTHORIZED and (token := self._token(image, reply.headers.get("www-authenticate", ""))):
-            reply = self._get(url, {**headers, "Authorization": f"Bearer {token}"})
+        reply = self._of_repository(image, f"manifests/{image.reference}")
         if reply.succeeded or (reply.status == HTTPStatus.NOT_FOUND and self._is_registry(image.host)):
             return reply.succeeded
         raise Unreachable(f"{image.host} {reply.result}")
 
+    def architectures(self, image: Image) -> frozenset[str]:
+        """Those of the image's builds for Linux. An index lists them, and a single build has its own in its configuration. Raises `Unreachable`."""
+        try:
+            manifest = self._document(image, f"manifests/{image.reference}")
+            if "manifests" in manifest:
+                platforms = [entry["platform"] for entry in manifest["manifests"]]
+            else:
+                platforms = [self._document(image, f"blobs/{manifest['config']['digest']}")]
+            return frozenset(str(platform["architecture"]) for platform in platforms if platform["os"] == "linux")
+        except (ValueError, KeyError, TypeError):
+            raise Unreachable(f"{image.host} does not name its architectures") from None
+
+    def _document(self, image: Image, path: str) -> Any:
+        if image.host in self._silent:
+            raise Unreachable(self._silent[image.host])
+        reply = self._of_repository(image, path)
+        if reply.succeeded:
+            return json.loads(reply.body)
+        if not reply.status:
+            self._silent[image.host] = f"{image.host} {reply.result}"
+        raise Unreachable(f"{image.host} {reply.result}")
+
+    def _of_repository(self, image: Image, path: str) -> HttpReply:
+        url = f"https://{image.host}/v2/{image.repository}/{path}"
+        headers = {"Accept": ", ".join(_MANIFESTS)}
+        reply = self._get(url, headers)
+        if reply.status == HTTPStatus.UNAUTHORIZED and (token := self._token(image, reply.headers.get("www-authenticate", ""))):
+            return self._get(url, {**headers, "Authorization": f"Bearer {token}"})
+        return reply
+
     def _get(self, url: str, headers: Mapping[str, str]) -> HttpReply:
         """Asks twice, because one reply can be lost."""
-        reply = self.transport.get(url, headers, _TIMEOUT)
-        return reply if reply.status else self.transport.get(url, headers, _TIMEOUT)
+        reply = self.transport.get(url, headers, self.timeout)
+        return reply if reply.status else self.transport.get(url, headers, self.timeout)
 
     def _token(self, image: Image, challenge: str) -> str:
         """A token for anybody, from the service that the challenge names; "" if there is none."""

@@ -216,7 +216,9 @@ class MachineData:
         if running := frozenset(filter(None, [spec.get("nodeName"), *(value_at(pod, "spec.nodeName") for pod in pods)])):
             return running
         selector = (spec.get("nodeSelector") or {}).items()
-        return frozenset(name for name, node in self._nodes.items() if selector <= node_labels(node).items()) or frozenset(self._nodes)
+        terms = value_at(spec, "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms")
+        allowed = (name for name, node in self._nodes.items() if selector <= node_labels(node).items() and selects_node(terms, node))
+        return frozenset(allowed) or frozenset(self._nodes)
 
     # ---- NFS servers ----
 

@@ -15,6 +15,8 @@ from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.systems.talos.documents import documents_of
 
 HOSTNAME = "kubernetes.io/hostname"
+ARCHITECTURE = "kubernetes.io/arch"
+ARM_32 = "arm"
 #: The keys that describe K3s, its operating system or a role in its control plane, and those that each kubelet sets itself.
 _NOT_KEPT = re.compile(
     r"(beta\.)?kubernetes\.io/(hostname|os|arch)|(beta|node)\.kubernetes\.io/instance-type|node-role\.kubernetes\.io/(control-plane|master|etcd)"
@@ -31,9 +33,15 @@ def kept_taints(taints: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
     return [taint for taint in taints if not _NOT_KEPT.fullmatch(taint["key"])]
 
 
+def architecture_on_talos(on_k3s: str) -> str:
+    """Talos has no build for 32-bit ARM."""
+    return "arm64" if on_k3s == ARM_32 else on_k3s
+
+
 def labels_on_talos(node: Mapping[str, Any], name: str, *, is_converted: bool = True) -> dict[str, str]:
     """Of the node that a node of K3s becomes, or that stands for it. The label of a control plane has no value on Talos."""
     usual = {key: value for key, value in labels_of(node).items() if key.endswith(("kubernetes.io/os", "kubernetes.io/arch"))}
+    usual |= {key: architecture_on_talos(value) for key, value in usual.items() if key.endswith(ARCHITECTURE)}
     role = {CONTROL_PLANE: ""} if CONTROL_PLANE in labels_of(node) else {}
     return {**(kept_labels(labels_of(node)) if is_converted else {}), **usual, **role, HOSTNAME: name}
 

@@ -22,8 +22,15 @@ def talos_runs(context: Context) -> bool:
 
 def talos_nodes(context: Context) -> Sequence[Manifest]:
     """A node that does not exist yet has only its name and its labels."""
-    if talos_runs(context):
-        return context.list("target", "Node")
+    if not talos_runs(context):
+        return planned_nodes(context)
+    joined = context.list("target", "Node")
+    ahead = set(context.machines_ahead).difference(node["metadata"]["name"] for node in joined)
+    return [*joined, *(node for node in planned_nodes(context) if node["metadata"]["name"] in ahead)] if ahead else joined
+
+
+def planned_nodes(context: Context) -> list[Manifest]:
+    """The nodes that the machines of the plan become, and one for each other node of K3s."""
     plan = context.plan
     on_k3s = {node["metadata"]["name"]: node for node in context.list("source", "Node")}
     labels = {name: planned_labels(machine, on_k3s.get(name), plan) for name, machine in plan.nodes.items()}

@@ -11,6 +11,7 @@ from portkey_migrate.apps.nodes.machine_data import folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.namespace import CopySecret
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
+from portkey_migrate.apps.platform.provided import pending, task_for_kind, tasks_before
 from portkey_migrate.apps.platform.shared_deployers import resource_name
 from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
 from portkey_migrate.core.checks import check
@@ -186,9 +187,15 @@ def kinds_are_served(context: Context) -> CheckResult:
     if not context.has_target:
         if context.plan.all_at_once is None or not custom:
             return skip("the target does not exist yet", cluster="target")
-        fix = "let a task of the plan install their definitions on Talos, or add the objects to the app's `leave-behind`"
-        return warn(f"the app can start on Talos only if that serves {listed(custom)}", fix, cluster="target")
-    problems = {kind: problem for kind in custom if (problem := _problem(kind, context))}
+        tasks = tasks_before(context, context.subject)
+        if unplanned := [kind for kind in custom if not task_for_kind(tasks, kind)]:
+            fix = "let a task of the plan install their definitions on Talos, or add the objects to the app's `leave-behind`"
+            return warn(f"the app can start on Talos only if that serves {listed(unplanned)}", fix, cluster="target")
+        return ok(f"the plan installs the definitions of {listed(custom)}", cluster="target")
+    missing = {kind: problem for kind in custom if (problem := _problem(kind, context))}
+    problems = {kind: problem for kind, problem in missing.items() if not task_for_kind(context.tasks_ahead, kind)}
+    if missing and not problems:
+        return pending(task_for_kind(context.tasks_ahead, min(missing)), missing[min(missing)])
     values = {"value": len(problems), "threshold": 0, "cluster": "target"}
     if problems:
         names = ", ".join(examples[kind] for kind in problems)

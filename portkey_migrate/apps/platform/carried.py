@@ -9,6 +9,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object, annotations_of, labels_of, short_kind
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.platform.provided import task_for_method
 from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -63,11 +64,11 @@ def settings_are_on_target(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     keys = [ObjectKey.parse(name) for name in (*inventory.owned, *inventory.shared)]
     needed = set(_named_settings(keys, read_assignment(context, context.app))).difference(keys) if keys else set()
-    needed -= carried_settings(context.tasks_ahead)
+    tasks = context.tasks_ahead if context.has_target else [*context.plan.tasks.values()]
+    has_keys = task_for_method(tasks, GITOPS_KEYS)
+    needed = {key for key in needed - carried_settings(tasks) if not (has_keys and key.kind == "Secret")}
     if not context.has_target:
-        tasks = list(context.plan.tasks.values())
-        has_keys = any(task.method == GITOPS_KEYS for task in tasks)
-        if unplanned := sorted(str(key) for key in needed - carried_settings(tasks) if not (has_keys and key.kind == "Secret")):
+        if unplanned := sorted(map(str, needed)):
             return warn(f"the app needs {listed(unplanned)} on Talos", "unless a chart brings it, add it to `copies` of a task", cluster="target")
         return ok("the plan copies the settings that the app names", cluster="target")
     lists = {key.kind: readable(context, "target", key.kind) for key in needed}

@@ -114,7 +114,7 @@ def meet_demands(context: Context, member: Member, shortfall: Shortfall) -> Iter
     labelled = [demand for demand in shortfall.unmet if _can_label(context, shortfall.name, demand)]
     others = [demand for demand in shortfall.unmet if demand not in labelled]
     if labelled:
-        yield from _label(context, shortfall, {demand.key: next(iter(demand.values), "true") for demand in labelled})
+        yield from label_node(context, shortfall.node, {demand.key: next(iter(demand.values), "true") for demand in labelled})
     if any(demand.is_detected for demand in labelled):
         yield Fix("or connect the device to a node of Talos, where Node Feature Discovery has to run")
     for demand in others:
@@ -130,12 +130,13 @@ def _can_label(context: Context, node: str, demand: Demand) -> bool:
     return demand.is_label and not is_restricted
 
 
-def _label(context: Context, shortfall: Shortfall, labels: Mapping[str, str]) -> list[Fix]:
-    name = shortfall.name
+def label_node(context: Context, node: Manifest, labels: Mapping[str, str]) -> list[Fix]:
+    """The lines that give labels to a node that Talos has, or will get."""
+    name = node["metadata"]["name"]
     pairs = [f"{key}={value}" for key, value in labels.items()]
     advice = f"label {name or 'a node of Talos'} with {', '.join(pairs)}"
-    if talos_runs(context):
-        overwrite = ["--overwrite"] if labels.keys() & labels_of(shortfall.node).keys() else []
+    if talos_runs(context) and any(joined["metadata"]["name"] == name for joined in context.list("target", "Node")):
+        overwrite = ["--overwrite"] if labels.keys() & labels_of(node).keys() else []
         return [Fix(f"{advice}:"), *kubectl_lines(context, "target", ["label", "node", name, *overwrite], *([pair] for pair in pairs))]
     machine = context.plan.nodes.get(name)
     if machine is None:
@@ -158,7 +159,9 @@ def _rename(context: Context, demand: Demand, node: str) -> list[Fix]:
 
 def _give_up(context: Context, member: Member, demand: Demand) -> list[Fix]:
     advice = f"remove the selector {demand} of {member.kind} {member.name}"
-    if demand.is_name:
+    if demand.is_name and context.inventory is not None and context.inventory.folders:  # only the selector says which node has them
+        advice = f"replace the selector {demand} of {member.kind} {member.name} with a label that one node of each cluster has"
+    elif demand.is_name:
         advice += ", or allow both nodes with a node affinity"
     elif demand.key == CONTROL_PLANE:
         advice += " (on Talos the label has no value; a node affinity with `Exists` matches both)"

@@ -1,4 +1,4 @@
-"""The changes in Git without which a check will refuse an app. `migrate init` names them all, because those checks run only when Talos exists."""
+"""The changes in Git without which a check will refuse an app. `migrate init` names them, and gives most a task."""
 
 from __future__ import annotations
 
@@ -36,7 +36,8 @@ def needed_commits(home: Home) -> Iterator[Commit]:
     for parent in (parent for parent in home.source.all("Application") if in_git(parent, "Application")):
         if any(is_automated(found) and reverts_pause(parent, name) for name, found in applications.items()):
             name = parent["metadata"]["name"]
-            yield Commit(f"let Application {name} ignore /spec/syncPolicy/automated of its Applications, or it restarts a stopped app")
+            change = f"let Application {name} ignore /spec/syncPolicy/automated of its Applications, or it restarts a stopped app"
+            yield Commit(change, "root-tolerates-a-pause", "parent-applications-tolerate-a-pause")
     backups = (key for app in home.assignment.apps.values() for key in app.of_kind("ReplicationSource") if uses_restic(objects[key]))
     if few := sorted({f"{key.namespace}/{key.name}" for key in backups if not keeps_enough(objects[key], _ANY_DAY).passes}):
         yield Commit(f"let these ReplicationSources retain {KEEPS} backups: {', '.join(few)}", "source-renders-retain", "retain-is-rendered")

@@ -9,6 +9,7 @@ from itertools import pairwise
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.nodes.architectures import Builds
 from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import quantity
@@ -25,7 +26,13 @@ from portkey_migrate.moves.proposed_methods import Proposal
 SOAK = 48 * 3600.0
 
 
-def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapping[str, Proposal], machines: Mapping[str, int]) -> Search:
+def search_for(
+    assignment: Assignment,
+    apps: Sequence[FoundApp],
+    proposals: Mapping[str, Proposal],
+    machines: Mapping[str, int],
+    builds: Mapping[str, Builds] | None = None,
+) -> Search:
     """`machines`: those to convert, each with the id of its VM or 0."""
     methods = {app.name: proposals[app.name].method for app in apps}
     deployers = {app.name: assignment.apps[app.name].deployed_by[:1] or app.name for app in apps}
@@ -47,7 +54,7 @@ def search_for(assignment: Assignment, apps: Sequence[FoundApp], proposals: Mapp
     }
     servers = {node["metadata"]["name"] for node in assignment.index.list("source", "Node") if is_server(node)}
     nodes = {name: Node(name, vm, "controlplane" if name in servers else "worker") for name, vm in machines.items()}
-    needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""))
+    needs = Needs(assignment, Plan("", "UTC", Cluster("k3s"), Cluster("talos"), nodes, entries, {}, (), {}, "", ""), builds=builds or {})
     gigabytes = {name: sum(pod.requests["memory"] for pod in app.on_k3s) // GIB for name, app in needs.apps.items()}
     small = sorted(by_risk, key=lambda name: (gigabytes[name], name not in simple))
     needed = needed_by_others(assignment)

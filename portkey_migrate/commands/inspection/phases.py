@@ -119,7 +119,7 @@ def _preparation(home: Home) -> Iterator[Row]:
 def _bootstrap(home: Home, first: str, *others: str) -> Iterator[Row]:
     if any(machine.etcd for machine in home.machines):
         yield Item({"task": "k3s-etcd-snapshot"}, "a copy of K3s' database, on your machine")
-        yield Item({"task": "pause-k3s-reboots"}, "K3s could stop if an update restarted another server meanwhile")
+    yield Item({"task": "pause-k3s-reboots"}, "K3s could stop if an update restarted another machine meanwhile")
     yield Item({"node": first, "to": "installed"})
     yield from _network(home, first)
     yield from _joined([first, *others])

@@ -19,10 +19,10 @@ from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import SharedReads
 from portkey_migrate.core.errors import Blocked, MigrateError, NoTarget, Refused, Unreachable, Usage
-from portkey_migrate.core.hints import Fix, arguments
+from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.items import Check
-from portkey_migrate.core.model import Plan, Task
-from portkey_migrate.core.model.results import unknown, warn
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import registry
@@ -32,6 +32,7 @@ from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.kinds import entry_checks, lifecycle
 from portkey_migrate.moves.order.proof import prove
+from portkey_migrate.moves.readiness.all_machines import checks_of_all_machines, not_checked
 from portkey_migrate.moves.readiness.blockers import blockers, refusal
 from portkey_migrate.moves.readiness.whole_plan import ends_k3s
 from portkey_migrate.moves.rebuild.page import Rebuild, read_rebuild
@@ -83,8 +84,7 @@ class Viewer:
         if subject is None:
             self.reads.widen()
             context, apps = self.subjects.phase_context("K3s"), [self.subjects.find(f"app/{name}") for name in self.plan.apps]
-            ahead = [task for task in self.plan.tasks.values() if not self.subjects.reached(f"task/{task.name}", "done")]
-            of_apps = [record for app in apps for record in (*self._entry_checks(app, ahead), *self._written(app))]
+            of_apps = [record for app in apps for record in (*self._entry_checks(app, looks_ahead=True), *self._written(app))]
             return [*run_checks(context, "K3s", self._checks_of_k3s(context), lambda _: None), *self._of_machines(context), *of_apps]
         known = self.subjects.find(subject)
         return [*self._entry_checks(known), *self._written(known)]
@@ -139,24 +139,19 @@ class Viewer:
         return [registry.check_by_id("clusters-are-different"), *order, *([data] if self.plan.nodes else []), *assigned]
 
     def _of_machines(self, context: Context) -> list[CheckRecord]:
-        """Whether Talos fits all machines, until the first one leaves K3s. One by one, they only warn here, and block the machine's own move."""
-        machines, records = self.plan.k3s_machines, list[CheckRecord]()
-        if not machines or context.has_target or any(context.migration.reached(f"node/{name}", "detached") for name in machines):
+        """Whether all machines can be converted, until the first one leaves K3s."""
+        machines = self.plan.k3s_machines
+        if not machines or "source" not in context.sides or any(context.migration.reached(f"node/{name}", "drained") for name in machines):
             return []
-        for id_ in (
-            "machine-firmware-fits",
-            "machine-reaches-what-talos-needs",
-            "network-fits-talos",
-            "talos-gets-the-registries",
-            "talos-disks-have-room",
-            *(("addresses-are-kept", "names-outlast-k3s") if self.plan.all_at_once is not None else ()),
-        ):
-            check = replace(registry.check_by_id(id_), blocks=self.plan.all_at_once is not None)
+        if context.has_target and not self.plan.is_blocked_by(EDITION_3):
+            return []
+        records: list[CheckRecord] = []
+        of_the_evening = ("addresses-are-kept", "names-outlast-k3s") if self.plan.all_at_once is not None else ()
+        for check in (*checks_of_all_machines(self.plan), *map(registry.check_by_id, of_the_evening)):
             try:
                 records += run_checks(context, "K3s", [check], lambda _: None)
             except (Unreachable, Usage) as error:  # the results of the apps are of use before ssh is set up
-                why = ": ".join(filter(None, ("the machines were not checked", error.what, error.why)))
-                return [*records, CheckRecord("K3s", id_, (unknown if check.blocks else warn)(why, Fix(to_copy="migrate doctor")), context.now())]
+                return [*records, CheckRecord("K3s", check.id, not_checked(self.plan, error), context.now())]
         return records
 
     def record_written(self, records: Sequence[CheckRecord], state: Path) -> None:
@@ -176,7 +171,7 @@ class Viewer:
         measured = written.measure(self.subjects, known, self.subjects.context(known))
         return [measured] if measured is not None else []
 
-    def _entry_checks(self, known: Subject, tasks_ahead: Sequence[Task] = ()) -> list[CheckRecord]:
+    def _entry_checks(self, known: Subject, *, looks_ahead: bool = False) -> list[CheckRecord]:
         if known.state in self.subjects.full_lifecycle(known).one_way:
             return []
         method, life = self.subjects.method(known), self.subjects.lifecycle(known)
@@ -184,10 +179,9 @@ class Viewer:
         if next_state in life.one_way:
             return []
         try:
-            context = self.subjects.context(known)
+            context = self.subjects.context(known, looks_ahead=looks_ahead)
         except Blocked as error:
             return [refusal(self.subjects, known, error)]
-        context.tasks_ahead = tasks_ahead
         if next_state is not None and life.checks_before(next_state):
             return run_checks(context, known.id, entry_checks(method, life, next_state, context), lambda _: None)
         if next_state is None:  # a finished task: the checks that tell whether its result is still valid

@@ -54,6 +54,7 @@ class Context:
     ports: Ports | None = None  # None: only `fetcher` reaches the network, and nothing runs in parallel
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     tasks_ahead: Sequence[Task] = ()  # a preflight of the whole plan counts on what these will bring to Talos. A move never does
+    machines_ahead: Collection[str] = ()  # and on these machines of the plan, which join Talos before the subject moves
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
     _remembered: dict[str, Any] = field(default_factory=dict)
     #: Not cleared by `refresh`, because Pods can outlive their workload.

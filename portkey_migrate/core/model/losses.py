@@ -17,6 +17,7 @@ LOSSES = {
     "calls": "calls to an app that Pods on Talos cannot reach",
     "local-time": "the time zone of K3s, where the move cannot carry it",
     "images": "an image that no registry was shown to have for Talos, if everything moves at once",
+    "architecture": "a Pod that can start on a processor for which its image or its files were not made",
     "node-labels": "the node that a workload asks for",
     "routes": "routes whose controller or Gateway the plan does not give to Talos",
     "addresses": "an address of a Service that Talos does not get in one evening",

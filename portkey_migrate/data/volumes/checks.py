@@ -8,6 +8,8 @@ from typing import Any
 
 from portkey_migrate.apps.fence_policy import neighbours
 from portkey_migrate.apps.nodes.node_liveness import claims_of
+from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.platform.provided import pending, task_for_class, task_for_method, task_for_product
 from portkey_migrate.apps.storage.volsync import mover_of
 from portkey_migrate.core.checks import SAME_VOLUME, WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_finished
@@ -16,6 +18,7 @@ from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Ref, Volume, value_at
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.steps import inventory_of
@@ -174,6 +177,8 @@ def same_ceph(context: Context) -> CheckResult:
         return skip("the app has no volume on Ceph", cluster="both")
     for volume in _on_ceph(context):
         classes = [context.get(Ref(side, "StorageClass", "", volume.storage_class)).object for side in ("source", "target")]
+        if classes[1] is None and (task := task_for_class(context, "StorageClass", volume.storage_class)):
+            return pending(task, f"StorageClass {volume.storage_class} is not on the target")
         if classes[1] is None:
             problems.append(f"StorageClass {volume.storage_class} is not on the target")
             continue
@@ -216,6 +221,8 @@ def storage_drivers_are_on_target(context: Context) -> CheckResult:
     provisioners = {found.get("provisioner") for found in context.list("target", "StorageClass")}
     for driver in sorted(needed.keys() - {"", *provisioners}):
         if context.get(Ref("target", "CSIDriver", "", driver)).object is None:
+            if task := task_for_product(context.tasks_ahead, driver):
+                return pending(task, f"Talos has no CSI driver {driver}")
             claim = f"{needed[driver].namespace}/{needed[driver].claim}"
             fix = Fix("install it on Talos, or copy the files", f"phases/apps.yaml: method: copy, volumes: {{{claim}: copy}}")
             return block(f"Talos has no CSI driver {driver}, which claim {claim} needs", fix, cluster="target")
@@ -245,8 +252,11 @@ def _monitors(context: Context, side: str) -> set[str]:
 def csi_secrets_are_there(context: Context) -> CheckResult:
     """The Secrets that the CSI driver needs to mount the volumes exist on the target."""
     names = sorted({name for volume in inventory_of(context).reused for name in volume.csi_secrets})
-    missing = [name for name in names if not context.exists(Ref("target", "Secret", *name.split("/")))]
+    copied = carried_settings(context.tasks_ahead)
+    missing = [name for name in names if (key := ObjectKey.parse(f"Secret/{name}")) not in copied and not context.exists(key.ref("target"))]
     values = {"value": len(names) - len(missing), "threshold": len(names), "cluster": "target"}
+    if missing and _on_ceph(context) and (task := task_for_method(context.tasks_ahead, "seed-ceph-access")):
+        return pending(task, f"not on the target: {', '.join(missing)}")
     if missing:
         fix = "create them with Rook's import-external-cluster.sh" if _on_ceph(context) else "create them on Talos as they are on K3s"
         return block(f"not on the target: {', '.join(missing)}", fix, **values)

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
-from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.platform.provided import task_for_class
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
@@ -145,7 +145,7 @@ def spec_of_copy(original: Mapping[str, Any], volume: Volume, context: Context) 
     spec = {key: value for key, value in original["spec"].items() if key not in NOT_COPIED}
     wanted = volume.target_class or ("" if volume.folder else spec.get(CLASS))
     classes = sorted(found["metadata"]["name"] for found in context.list("target", "StorageClass")) if context.has_target else [wanted]
-    classes += [key.name for key in carried_settings(context.tasks_ahead) if key.kind == "StorageClass"]
+    classes += [wanted] if task_for_class(context, "StorageClass", wanted or "") else []
     if volume.target_class and wanted not in classes:
         what = f"the plan names the StorageClass {wanted} for claim {volume.namespace}/{volume.claim}, which Talos does not have"
         raise Blocked(what, why=f"Talos has: {', '.join(map(str, classes)) or 'none'}")

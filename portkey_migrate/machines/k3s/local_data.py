@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 from typing import Any
 
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
 from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, SHOW_REPLICAS, healthy_machines, replicas_of
@@ -18,6 +19,7 @@ from portkey_migrate.core.hints import Fix, Fixes, file_lines
 from portkey_migrate.core.model import EXPORTED, AppInventory, Inventory, Plan, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.text import listed
+from portkey_migrate.data.discovery import list_mounts
 
 # ---- before a machine gets Talos ----
 # All its data must have a copy elsewhere, unless the plan leaves it behind.
@@ -130,7 +132,7 @@ def _judge(context: Context, found: Sequence[Data], machines: Collection[str], a
     if lost:
         holders = ", ".join(sorted({machine for data in lost for machine in data.machines if machine in machines}))
         what = "; ".join(sorted({data.what for data in lost}))
-        return block(f"data on {holders} would not reach Talos: {what}", _advice(lost), **values)
+        return block(f"data on {holders} would not reach Talos: {what}", _advice(context, lost), **values)
     names = ", ".join(sorted(machines)) or "the machines"
     if not uncopied:
         return ok(f"no data was found that is only on {names}", **values)
@@ -156,9 +158,19 @@ def _left_behind(plan: Plan, apps: Iterable[str]) -> Iterator[tuple[str, str]]:
     yield from ((HOST_PATHS, folder) for app in apps for folder in plan.apps[app].leave_behind)
 
 
-def _advice(lost: Sequence[Data]) -> list[str | Fix]:
-    advice = ["move it to another computer, or into an app with `method: copy`.", "To give it up, add to phases/migration.yaml:"]
-    return [*advice, *file_lines(*leave_behind_lines(lost))]
+def _advice(context: Context, lost: Sequence[Data]) -> list[str | Fix]:
+    """Only data that no app of the plan uses is offered for `leave-behind`."""
+    mounts = list_mounts(read_assignment(context), context.plan) if context.plan.apps else []
+    of_apps = [mount for mount in mounts if mount.apps and any(data.name == mount.name for data in lost)]
+    advice: list[str | Fix] = []
+    if apps := sorted({mount.apps[0] for mount in of_apps}):
+        ways = "Give it the way `copy` in an app with `method: copy`, or move it to another computer"
+        advice += [f"the data of {listed(apps, _SHOWN)} has to reach Talos. {ways}. This shows each way, and why an app is refused:"]
+        advice += [Fix(to_copy="migrate inventory")]
+    if others := [data for data in lost if all(data.name != mount.name for mount in of_apps)]:
+        advice += [f"move {'the rest' if apps else 'it'} to another computer, or into an app with `method: copy`."]
+        advice += ["To give it up, add to phases/migration.yaml:", *file_lines(*leave_behind_lines(others))]
+    return advice
 
 
 # ---- before the last server is converted ----

@@ -63,7 +63,12 @@ def vm_id_is_free(context: Context) -> CheckResult:
 
 def _host(context: Context) -> str:
     """The Proxmox host on which the machine is or will be; "" without Proxmox."""
-    return context.machine.host if context.machine is not None else ""
+    node = context.node
+    if context.machine is not None:
+        return context.machine.host
+    if node is None or not node.vm:
+        return ""
+    return str((node.new or proxmox_of(context).vm(node.vm)).get("host", ""))
 
 
 @check(

@@ -142,8 +142,6 @@ def vm_snapshot_exists(context: Context) -> CheckResult:
     oldest = min((made for made in newest.values() if made is not None), default=None)
     values["oldest"] = oldest.isoformat() if oldest else None  # as text for `-o json`; screens compute the current age from it
     if possible := [name for name in missing if proxmox_of(context).can_snapshot(context.plan.vms[name])]:
-        if task := next((task for task in context.tasks_ahead if task.method == VM_SNAPSHOTS_TASK.name), None):
-            return warn(f"the VMs have no snapshots yet. The task {task.name} of the plan will take them", **values)
         return block(f"no snapshot by `migrate` of {', '.join(_named(context, name) for name in possible)}", _AGAIN, **values)
     if missing:
         why = f"the storage of {', '.join(_named(context, name) for name in missing)} cannot take snapshots; make a backup instead"

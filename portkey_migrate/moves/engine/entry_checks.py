@@ -7,13 +7,14 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+from portkey_migrate.apps.platform.provided import counting_on_tasks, result_of_refusal
 from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Check, Item
-from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -50,7 +51,7 @@ def run_checks(context: Context, subject: str, definitions: Sequence[checks.Chec
 
 def run_check(context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler) -> CheckRecord:
     """Runs one check and reports its result."""
-    result = check.weigh(_result_of(context, check))
+    result = check.weigh(counting_on_tasks(context, check.id, _result_of(context, check)))
     uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
     say({"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0, "guard": True})
     return CheckRecord(subject, check.id, result, now, None, uid, recorded_data(check))
@@ -65,7 +66,7 @@ def _result_of(context: Context, check: checks.CheckDefinition) -> CheckResult:
             context.clock.sleep(RETRY_INTERVAL)
             result = check.run(context.refresh())
     except Blocked as error:
-        return block(error.what, error.advice)
+        return result_of_refusal(context, error)
     if result.verdict == "not-yet":
         result = check_until(context, check.id, min(check.timeout, MAX_WAIT))
     return result.changed(verdict="block") if result.verdict == "not-yet" else result

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.apps.assignment.reading import unassigned_objects
 from portkey_migrate.apps.nodes.node_liveness import KEPT_OBSERVATIONS
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.platform.provided import look_ahead
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.shared_context import SharedReads
@@ -194,8 +195,11 @@ class Subjects:
 
     # ---- with the clusters ----
 
-    def context(self, subject: Subject, transition: Transition | None = None) -> Context:
-        """What checks and steps can read. `transition`: the transition that continues, with its recorded inventory."""
+    def context(self, subject: Subject, transition: Transition | None = None, *, looks_ahead: bool = False) -> Context:
+        """What checks and steps can read. `transition`: the transition that continues, with its recorded inventory.
+
+        `looks_ahead`: the subject does not move now, so checks count on what the plan does before it.
+        """
         method, kind, entry = methods.method_for(subject.method, self.strategy(subject)), kinds.by_name(subject.kind), self.entry(subject)
         systems, identity = self.connect() if method is None or method.connects else ({}, {})
         started_rows = self.started_rows(subject, self.full_lifecycle(subject).first)
@@ -209,6 +213,8 @@ class Subjects:
         )  # fmt: skip
         context.migration = _MigrationOfSubject(self, subject, entry, context)
         context.rollback_seconds = method.rollback_seconds if method is not None else 0.0
+        if looks_ahead:
+            look_ahead(context, subject.id)
         recorded = kind.restore(transition.found) if transition is not None else None
         if recorded is None and (subject.state != self.full_lifecycle(subject).first or transition is not None):
             recorded = self.inventory(subject)

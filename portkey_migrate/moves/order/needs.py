@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
+from portkey_migrate.apps.nodes.architectures import Builds, lacking_images
 from portkey_migrate.apps.nodes.devices import has_portable_device
 from portkey_migrate.apps.nodes.k3s_servers import is_server, own_taints
 from portkey_migrate.apps.nodes.machine_data import CEPH, CLAIMS, Data, MachineData, data_folders
@@ -47,6 +48,7 @@ class Pod(NamedTuple):
     machines: frozenset[str]
     node: str = ""  # where it runs now
     is_apart: bool = False  # it shares no machine with another Pod of its workload
+    unbuilt: Mapping[str, str] = {}  # the further machines that they allow, each with an image that is not built for it
 
 
 class AppNeeds(NamedTuple):
@@ -73,6 +75,7 @@ class Needs:
     sizes: Mapping[str, float] = field(default_factory=dict)  # as measured, by the name of a `Mount`
     disks: Mapping[str, float] = field(default_factory=dict)  # the size of the disk for Talos, where it was read from the machine
     counts_claims: bool = True  # a volume that was not measured has the size of its claim, and else none
+    builds: Mapping[str, Builds] = field(default_factory=dict)  # by image, in a home with several architectures
 
     # ---- machines ----
 
@@ -163,7 +166,13 @@ class Needs:
             for pod in self._pods_of(workload):
                 node = pod["spec"].get("nodeName", "")
                 machines = frozenset([node]) if node and device_of(pod) else _allowed(pod, self._k3s_nodes.items())
-                yield Pod(workload, requests_of(pod), machines - self.unusable, node)
+                yield self._with_images(Pod(workload, requests_of(pod), machines - self.unusable, node), pod, self._k3s_nodes)
+
+    def _with_images(self, pod: Pod, manifest: Object, nodes: Mapping[str, Object]) -> Pod:
+        """The Pod without the machines for which an image is not built."""
+        machines = sorted(pod.machines & nodes.keys()) if self.builds else ()
+        unbuilt = {name: images[0] for name in machines if (images := lacking_images(manifest["spec"], nodes[name], self.builds))}
+        return pod._replace(machines=pod.machines.difference(unbuilt), unbuilt=unbuilt)
 
     def can_rename(self, app: str) -> bool:
         """An app from GitOps keeps the names of nodes that Git has."""
@@ -225,12 +234,13 @@ class Needs:
                 with_disks = (machine for found in on_disks if found.name in mounted for machine in found.machines)
                 machines = _allowed(pod, self._talos_nodes.items())
                 if gets_disks := [{name} for old in with_disks if (name := old if self.plan.all_at_once else self.plan.node_names.get(old))]:
-                    yield Pod(workload, requests, machines.intersection(*gets_disks))
+                    placed = Pod(workload, requests, machines.intersection(*gets_disks))
                 elif app.usb or (app.while_stopped and has_portable_device(pod["spec"], self.assignment.index.entries(workload.namespace))):
                     # A person brings its device to a machine, which gets the labels with it, but not another name.
-                    yield Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self._talos_nodes))
+                    placed = Pod(workload, _common(requests), frozenset(app.usb[:1] or named_nodes(pod["spec"]) or self._talos_nodes))
                 else:
-                    yield Pod(workload, requests, machines, is_apart=_avoids_its_like(pod))
+                    placed = Pod(workload, requests, machines, is_apart=_avoids_its_like(pod))
+                yield self._with_images(placed, pod, self._talos_nodes)
 
     @cached_property
     def _on_machines(self) -> Sequence[Data]:

@@ -5,12 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import chain
 
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.nodes.architectures import LOSS, read_builds
+from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import places_of
+from portkey_migrate.apps.nodes.talos_nodes import patch_lines, planned_nodes, talos_nodes
+from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.apps.workloads.node_demands import label_node
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable, Usage
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import PhaseItem
+from portkey_migrate.core.model.losses import EDITION_3, Loss
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
 from portkey_migrate.core.plan.rules import ORDER_WORKS
 from portkey_migrate.core.soaks import SoakClock
@@ -18,11 +27,13 @@ from portkey_migrate.core.text import duration, listed
 from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
 from portkey_migrate.moves.order.needs import Needs
-from portkey_migrate.moves.order.room import ObstacleError, Room, is_among
+from portkey_migrate.moves.order.room import NamedMachineError, ObstacleError, Room, is_among
 from portkey_migrate.moves.state_machines.app import STATES
 
 TWO_CONTROL_PLANES = "Talos has two control planes for {}, and its API stops if either is lost"
 _FRAGILE = 2
+#: The lines that remove an obstacle.
+_Remedy = Callable[[NamedMachineError], Sequence[Fix]]
 
 
 def prove(context: Context) -> CheckResult:
@@ -35,14 +46,33 @@ def prove(context: Context) -> CheckResult:
             sizes = volume_sizes(context, plan).items()
             needs.sizes = {volume.folder or f"{volume.namespace}/{volume.claim}": size for volume, size in sizes if size is not None}
             needs.disks = disk_sizes(context, plan)
-    return follow(needs, reached)
+    if plan.is_blocked_by(EDITION_3):
+        apps = (app for app in plan.apps if app not in moved and Loss(f"app/{app}", LOSS) not in (plan.accepted_losses or ()))
+        workloads = chain.from_iterable(needs.assignment.apps[app].workloads for app in apps)
+        needs.builds = read_builds(context, needs.assignment, workloads, [*talos_nodes(context), *planned_nodes(context)])
+    return follow(needs, reached, partial(_share_a_label, context))
 
 
-def follow(needs: Needs, reached: Callable[[str, str], bool]) -> CheckResult:
+def _share_a_label(context: Context, obstacle: NamedMachineError) -> list[Fix]:
+    """The machine of Talos gets the label only there. With it on K3s too, a Pod could start where its folder is empty."""
+    key = f"runs-{obstacle.app}"[:63].rstrip("-")
+    assignment = read_assignment(context)
+    workloads = assignment.apps[obstacle.app].workloads
+    naming = [f"{found.kind} {found.name}" for found in workloads if any(named_nodes(pods.spec) for pods in assignment.pods_of(found))]
+    return [
+        Fix(f"label {obstacle.on_k3s} on K3s:"),
+        *kubectl_lines(context, "source", ["label", "node", obstacle.on_k3s, f"{key}=true"]),
+        FileEdit(f"in Git, give {', '.join(naming)} this in place of the name of the node:"),
+        *patch_lines({"nodeSelector": {key: "true"}}),
+        *label_node(context, {"metadata": {"name": obstacle.on_talos}}, {key: "true"}),
+    ]
+
+
+def follow(needs: Needs, reached: Callable[[str, str], bool], remedy: _Remedy = lambda _: ()) -> CheckResult:
     """A volume that was not measured can only cause a warning."""
-    if (if_full := _Walk(needs, reached).result()).passes:
+    if (if_full := _Walk(needs, reached, remedy).result()).passes:
         return if_full
-    measured = _Walk(replace(needs, counts_claims=False), reached).result()
+    measured = _Walk(replace(needs, counts_claims=False), reached, remedy).result()
     return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.fixes) if measured.passes else measured
 
 
@@ -50,6 +80,7 @@ def follow(needs: Needs, reached: Callable[[str, str], bool]) -> CheckResult:
 class _Walk:
     needs: Needs
     reached_before: Callable[[str, str], bool]
+    remedy: _Remedy
 
     def __post_init__(self) -> None:
         self._plan, self._room, self._done = self.needs.plan, Room.at_first(self.needs), set[tuple[str, str]]()
@@ -69,7 +100,8 @@ class _Walk:
                     except ObstacleError as obstacle:
                         what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
                         if ORDER_WORKS not in phase.accept:
-                            return block(what, obstacle.ways_out(self._plan), cluster="both")
+                            lines = self.remedy(obstacle) if isinstance(obstacle, NamedMachineError) else ()
+                            return block(what, lines or obstacle.ways_out(self._plan), cluster="both")
                         accepted = accepted or f"{phase.id} accepts that {what}"
                     self._done.add((item.subject, item.to))
                 for item in row:

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from portkey_migrate.apps.assignment.objects import has_prefix
+from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
 from portkey_migrate.apps.workloads.node_demands import demands_of
 from portkey_migrate.core.model import Plan
@@ -37,6 +39,17 @@ class ObstacleError(Exception):
         return ", ".join([*ways, f"or {last}"]) if ways else last
 
 
+class NamedMachineError(ObstacleError):
+    """An app from GitOps selects a machine of K3s by its name, and has to start on another one."""
+
+    def __init__(self, app: str, on_k3s: str, on_talos: str) -> None:
+        what = f"{app} selects {on_k3s} by its name, and has to start on another machine"
+        super().__init__(what, f"let it select a label of {on_k3s} and {on_talos} (`migrate preflight` prints the lines)", _AT_ONCE)
+        self.app = app
+        self.on_k3s = on_k3s
+        self.on_talos = on_talos
+
+
 @dataclass
 class Cluster:
     """What is free on each machine, and where the Pods are."""
@@ -63,6 +76,8 @@ class Cluster:
         if fitting := [name for name, keys in short.items() if not keys]:
             self.put(group, pod._replace(node=max(fitting, key=lambda name: [self.free[name].get(key, 0) for key in ("memory", "pods")])))
             return ""
+        if not short and not taken and (unbuilt := [image for name, image in pod.unbuilt.items() if name in self.free]):
+            return f"{unbuilt[0]} is built for none of these machines"
         if not short:
             return "each of its Pods needs a machine of its own" if taken else "no machine has the labels, taints and devices for it"
         most = {key: max(self.free[name].get(key, 0.0) for name in short if key in short[name]) for keys in short.values() for key in keys}
@@ -199,6 +214,13 @@ class Room:
         demands = ", ".join(str(demand) for pods in self.needs.assignment.pods_of(pod.workload)[:1] for demand in demands_of(pods.spec))
         stand_in = ["let another machine stand for it (`node-names`)"] if self.needs.can_rename(app) else []
         ways = [*stand_in, "give another machine the labels or the role", f"change the selector of the app ({demands or 'none'})"]
+        if unbuilt := next((image for machine, image in pod.unbuilt.items() if machine in self.talos.free), ""):
+            what = f"{unbuilt} of {app} is built for no machine that Talos has at this point"
+            earlier = [f"convert {' or '.join(machines)} before, unless it has data of the app or is the last server", _AT_ONCE] if machines else []
+            return ObstacleError(what, "use an image for more architectures", "add a machine", *earlier)
+        named = {*chain.from_iterable(named_nodes(pods.spec) for pods in self.needs.assignment.pods_of(pod.workload))}
+        if len(named) == 1 and not stand_in and named.isdisjoint(self.talos.free) and app in self.kept_by(min(named)):
+            return NamedMachineError(app, min(named), max(self.talos.free, key=lambda name: self.talos.free[name].get("memory", 0.0)))
         if not machines:
             return ObstacleError(f"{app} needs labels, taints or devices that no machine of Talos has", *ways)
         what = f"{app} needs the labels or devices of {listed(machines)}"

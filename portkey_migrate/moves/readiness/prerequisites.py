@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import annotations_of
-from portkey_migrate.apps.gitops.argocd.applications import generators_in, is_automated
-from portkey_migrate.apps.gitops.argocd.checks import objects, tolerates_pause
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, generators_in, is_automated
+from portkey_migrate.apps.gitops.argocd.checks import objects, parents_tolerate, tolerates_pause
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
 from portkey_migrate.apps.images import digest, image_ids
 from portkey_migrate.apps.storage.volsync import uses_restic
@@ -60,6 +61,17 @@ def applicationsets_tolerate_a_pause(context: Context) -> CheckResult:
         ))  # fmt: skip
         return block(f"these ApplicationSets revert a sync pause at once: {', '.join(f'{name} ({side})' for side, name in reverting)}", fix, **values)
     return ok(f"{len(sets)} of {len(sets)} ApplicationSets do not revert a sync pause", **values)
+
+
+@check(
+    for_tasks=True,
+    real_case="test_plan_remedies.py::test_root_application_gets_its_commit",
+    reads=("source",),
+    sources="facts/argo-cd#self-heal",
+)
+def parent_applications_tolerate_a_pause(context: Context) -> CheckResult:
+    """No Application on K3s, such as a root, reverts the sync policy of the Application of an app."""
+    return parents_tolerate(context, [key.name for key in applications_of_apps(read_assignment(context), ())])
 
 
 @check(for_tasks=True, scenario="source-not-frozen", sources="facts/argo-cd#frozen-revision")

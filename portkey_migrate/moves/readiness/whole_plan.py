@@ -9,14 +9,15 @@ from portkey_migrate.apps.assignment.selection import selectors_by_name
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
 from portkey_migrate.moves.order.proof import prove
+from portkey_migrate.moves.readiness.all_machines import not_checked, obstacles_of_other_machines
 
 _SHOWN = 8
 _SOURCES = "facts/k3s#the-last-server"
@@ -40,7 +41,7 @@ def everything_is_assigned(context: Context) -> CheckResult:
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES)
 def plan_can_finish(context: Context) -> CheckResult:
-    """Before K3s loses its first machine: no app is refused, the order works to its end, and nothing would end with K3s unnamed."""
+    """Before K3s loses its first machine: no app or machine is refused, the order works to its end, and nothing would end with K3s unnamed."""
     plan = context.plan
     if context.node is not None and context.node.new is not None:
         return skip("a new machine takes nothing from K3s", cluster="source")
@@ -52,7 +53,19 @@ def plan_can_finish(context: Context) -> CheckResult:
     order = prove(context)
     data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
     before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()
-    return next((result for run in before_the_end if not (result := run(context)).passes), order)
+    result = next((result for run in before_the_end if not (result := run(context)).passes), order)
+    return worst_of([result, *_other_machines(context)], result) if result.passes else result
+
+
+def _other_machines(context: Context) -> list[CheckResult]:
+    """A machine that does not answer is an obstacle like any other, and does not end the checks of the subject."""
+    try:
+        try:
+            return [*obstacles_of_other_machines(context)]
+        except Unreachable:  # a single lost reply
+            return [*obstacles_of_other_machines(context)]
+    except (Unreachable, Usage) as error:
+        return [not_checked(context.plan, error)]
 
 
 def _entries_for_routes(context: Context, unassigned: Sequence[str]) -> list[Fix]:

@@ -37,6 +37,7 @@ CONVERSION = (
 #: Only if K3s goes on running.
 DRAIN = (
     "drained-pods-come-back",
+    "images-fit-the-machines",
     "k3s-keeps-quorum",
     "longhorn-volumes-are-redundant",
     "no-data-ends-with-a-pod",

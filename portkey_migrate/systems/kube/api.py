@@ -308,7 +308,7 @@ class Kube(KubeQuestions, ContainerLogs):
             what = f"the {self.side} has no API for {kind.argument} ({kind.api_version})"
             return Unreachable(what, hint=shell_line([*self.context.kubectl, "version"]))
         what, why = not_served_text(self.side, name)
-        return NotServed(what, why=why)
+        return NotServed(what, why=why, side=self.side, kind=name)
 
     def _shown(self, kind: str, thing: Mapping[str, Any]) -> Mapping[str, Any]:
         return secret.masked(self._key, thing) if kind == "Secret" else thing

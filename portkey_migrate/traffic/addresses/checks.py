@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
+from portkey_migrate.apps.platform.provided import pending, task_for_pool
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -100,6 +101,8 @@ def judge_move(context: Context, ports: Sequence[OpenPort], own_obstacles: Itera
     """Whether the addresses of these ports can move, for an app and for the ingress."""
     if not pools.pools_of(context, "target") and (unread := pools.unread_pool_kinds(context, "target")):
         return unknown(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
+    if not pools.pools_of(context, "target") and (task := task_for_pool(context.tasks_ahead)):
+        return pending(task, "Talos has no pool of MetalLB or Cilium")
     addresses = list(dict.fromkeys(port.addresses[0] for port in ports))
     obstacles = dict([*own_obstacles, *(obstacle for address in addresses for obstacle in _of_the_clusters(context, address))])
     values = {"value": len(obstacles), "threshold": 0, "cluster": "both"}

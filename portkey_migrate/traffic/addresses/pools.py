@@ -14,6 +14,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
 from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.apps.objects.arrival import digest_of
+from portkey_migrate.apps.platform.provided import task_for_pool
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
@@ -185,7 +186,8 @@ def read_open_ports(app: App, assignment: Assignment, workloads: Sequence[Worklo
     keys = [key for key in external if external[key] or value_at(objects[key], "spec.type") in ("NodePort", "LoadBalancer")]
     own = [key for key in keys if key in assigned.owned and not app.installed]
     moving = [key for key in own if can_move(key, own, assignment)]
-    if moving and context.has_target and not pools_of(context, "target") and not unread_pool_kinds(context, "target"):
+    is_final = context.has_target and not task_for_pool(context.tasks_ahead)
+    if moving and is_final and not pools_of(context, "target") and not unread_pool_kinds(context, "target"):
         moving = []
     ports: list[OpenPort] = []
     for key in keys:

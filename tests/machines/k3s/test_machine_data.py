@@ -1,7 +1,6 @@
 """No machine gets Talos while it has data that was neither copied nor named in the plan as left behind."""
 
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -68,11 +67,11 @@ def context_of(objects, *, leave_behind=None, all_at_once=False, app_leaves=()):
     home = Home(node=replace(NODE, all_at_once=all_at_once))
     home.source.put(*map(server, SERVERS), *objects)
     context = home.context()
-    context.plan = SimpleNamespace(
+    context.plan = replace(
+        context.plan,
         apps={"notes": App("notes", "copy", (), 0, 0, leave_behind=app_leaves)},
         nodes=dict.fromkeys(SERVERS, NODE),
-        k3s_machines=set(SERVERS),
-        source=SimpleNamespace(facts={"vip": "192.168.0.100"}),
+        source=replace(context.plan.source, facts={"vip": "192.168.0.100"}),
         leave_behind=leave_behind or {},
     )
     context.resolve = lambda name: [NAMES[name]] if name in NAMES else []

@@ -5,7 +5,9 @@ app:
   advance planned prepared: &app-prepared >-
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer app-is-as-planned app-is-not-on-the-target app-keeps-no-data
     backup-is-fresh backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clusters-are-different
+    backups-can-continue claims-fit-their-definitions flux-pause-is-tolerated
     csi-secrets-are-there databases-can-be-read dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app flux-can-take-over folders-have-no-other-writers
+    images-fit-the-machines
     gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume permissions-suffice
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
@@ -18,6 +20,7 @@ app:
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
+    images-fit-the-machines
     folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
@@ -29,6 +32,7 @@ app:
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
+    images-fit-the-machines
     folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
@@ -72,6 +76,7 @@ app, adopted:
 node:
   advance k3s drained: &node-drained >-
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
+    images-fit-the-machines
     disk-for-talos-is-certain drained-pods-come-back etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum
     k3s-service-can-be-controlled machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice plan-can-finish
     longhorn-volumes-are-redundant no-data-ends-with-a-pod no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move

@@ -7,6 +7,7 @@ import pytest
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Cluster, Node, Phase, PhaseItem, Plan
 from portkey_migrate.moves import registry
+from portkey_migrate.moves.readiness import whole_plan
 
 NODES = {name: Node(name, 100, "controlplane") for name in ("metal0", "metal1")}
 PHASES = tuple(Phase(name, "", ((PhaseItem(f"node/{name}", "joined"),),)) for name in NODES)
@@ -14,7 +15,9 @@ PLAN = Plan("home", "UTC", Cluster("k3s"), Cluster("talos"), NODES, {}, {}, PHAS
 
 
 @pytest.fixture
-def context(clusters):
+def context(clusters, monkeypatch):
+    """The machines are tested in tests/homes."""
+    monkeypatch.setattr(whole_plan, "obstacles_of_other_machines", lambda _: ())
     context = clusters.context()
     context.plan, context.node = PLAN, NODES["metal0"]
     context.migration.stranded, context.migration.unassigned = dict, tuple

@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.argocd.applications import RESPECT_IGNORED, generator_of, in_git, is_automated, rendering_of
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
+from portkey_migrate.apps.platform.provided import pending, task_for_kind, task_for_method
 from portkey_migrate.apps.platform.shared_deployers import resource_name, waiting_for
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.losses import EDITION_3
+from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
 
@@ -21,7 +24,10 @@ _PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause withi
 TOLERATED = frozenset({"/spec/syncPolicy", "/spec/syncPolicy/automated"})
 _COMMIT = FileEdit("commit to the ApplicationSet", "spec: {ignoreApplicationDifferences: [{jsonPointers: [/spec/syncPolicy]}]}")
 _FOR_PARENT = file_lines(
-    "ignoreDifferences: [{group: argoproj.io, kind: Application, jsonPointers: [/spec/syncPolicy/automated]}]",
+    "ignoreDifferences:",
+    "- group: argoproj.io",
+    "  kind: Application",
+    "  jsonPointers: [/spec/syncPolicy/automated]",
     f"syncPolicy: {{syncOptions: [{RESPECT_IGNORED}]}}",
 )
 
@@ -61,17 +67,45 @@ def reverts_pause(parent: Mapping[str, Any], name: str) -> bool:
 @check(
     product=ARGOCD,
     scenario="pause-not-tolerated",
+    needs_target=False,
     sources="facts/argo-cd#changes-to-generated-applications, facts/argo-cd#self-heal",
 )
 def gitops_pause_is_tolerated(context: Context) -> CheckResult:
     """No ApplicationSet on either cluster, and no parent Application on K3s, reverts a sync pause of the app's Applications."""
-    automated = [name for name, application in _applications(context, "source").items() if is_automated(application)]
-    for name, parent in _by_name(context, "source", "Application").items():
+    if not context.has_target and not read_assignment(context, context.app).index.of_kind("Application"):
+        return skip("K3s has no Application", cluster="source")
+    results = [
+        _before_commit(context, parents_tolerate(context, inventory_of(context).applications), "parent-applications-tolerate-a-pause"),
+        _before_commit(context, _sets_tolerate(context), "applicationsets-tolerate-a-pause"),
+    ]
+    return next((result for result in results if not result.passes), next((result for result in results if result.verdict != "ok"), results[-1]))
+
+
+def _before_commit(context: Context, result: CheckResult, check_of_task: str) -> CheckResult:
+    """Before edition 3, nothing was demanded until Talos existed."""
+    if result.passes:
+        return result
+    if task := task_for_method(context.tasks_ahead, check_of_task):
+        return pending(task, result.message)
+    return result if context.has_target or context.plan.is_blocked_by(EDITION_3) else result.changed(verdict="warn")
+
+
+def parents_tolerate(context: Context, names: Iterable[str]) -> CheckResult:
+    """Whether no Application of K3s reverts a sync pause of these Applications."""
+    applications = _by_name(context, "source", "Application")
+    automated = [name for name in names if is_automated(applications.get(name))]
+    results = []
+    for name, parent in applications.items():
         if reverted := [child for child in automated if reverts_pause(parent, child)]:
             what = f"Application {name} on K3s would revert a sync pause of {listed(reverted)}"
-            return block(what, [f"add to the spec of Application {name}:", *_FOR_PARENT], cluster="source")
+            results.append(block(what, [FileEdit(f"add to the spec of Application {name}:"), *_FOR_PARENT], cluster="source"))
+    return worst_of(results, ok("no Application reverts a sync pause of another one", cluster="source"))
+
+
+def _sets_tolerate(context: Context) -> CheckResult:
     tolerated, reverting = [], []
-    both = ((side, name, one) for side in ("source", "target") for name, one in _applications(context, side).items())
+    sides = ("source",) if task_for_kind(context.tasks_ahead, "Application") else context.sides
+    both = ((side, name, one) for side in sides for name, one in _applications(context, side).items())
     for side, application_name, application in both:
         name = generator_of(application) if application else ""
         owner = _by_name(context, side, "ApplicationSet").get(name) if name else None
@@ -93,7 +127,7 @@ def gitops_pause_is_tolerated(context: Context) -> CheckResult:
     reads=("target",),
     sources="facts/argo-cd#a-second-argo-cd-on-one-repository, facts/argo-cd#automated-sync-off",
 )
-def target_gitops_is_paused(context: Context) -> CheckResult:
+def target_gitops_is_paused(context: Context) -> CheckResult:  # noqa: PLR0911 (one for each verdict)
     """The app's Applications exist on the target, Argo CD there can render them, they restore no backup, and their automated sync is off."""
     if inventory_of(context).installed:
         return skip("the target has the app from its platform, not from an Application", cluster="target")
@@ -101,6 +135,8 @@ def target_gitops_is_paused(context: Context) -> CheckResult:
         return skip("no Application deploys the app", cluster="target")
     values = {"threshold": "off", "cluster": "target"}
     for name, application in _applications(context, "target").items():
+        if application is None and (task := task_for_method(context.tasks_ahead, COPY_APPLICATIONS)):
+            return pending(task, f"Application {name} is not on the target")
         if application is None:
             fix: Fix = FileEdit(f"commit {name} to the target's allow-list, with automated sync off")
             if COPY_APPLICATIONS in context.plan.tasks:

@@ -18,6 +18,7 @@ from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustom
 from portkey_migrate.apps.gitops.flux.steps import deployers_on_talos, follows_k3s
 from portkey_migrate.apps.images import is_still_pinned, updates_side_by_side
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable
+from portkey_migrate.apps.platform.provided import task_for_kind
 from portkey_migrate.apps.platform.shared_deployers import objects_of, waiting_for
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, begun_apps
@@ -27,6 +28,7 @@ from portkey_migrate.core.errors import NotServed
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
@@ -38,6 +40,23 @@ _CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")
 _NOT_COMPARED = (REPLICAS, ON_NO_NODE, SUSPEND, "spec.dependsOn", "spec.patches", "spec.healthChecks", "apiVersion", "copy-of", "copy-content")
 #: Steps of their own create them, a fence refuses them, or `migrate` has read only their names.
 _NOT_TRIED = ("Namespace", "PersistentVolume", "PersistentVolumeClaim", "Pod", "Secret", "CustomResourceDefinition")
+
+
+@check(
+    product=FLUX,
+    real_case="../homes/test_whole_plan.py::test_commit_that_flux_needs_is_demanded_before_talos_exists",
+    reads=("source",),
+    sources="facts/flux#suspending",
+)
+def flux_pause_is_tolerated(context: Context) -> CheckResult:
+    """Neither the app's Kustomization nor its HelmReleases have `suspend: false`, with which Git would resume them during the move."""
+    keys = map(ObjectKey.parse, inventory_of(context).deployed_by)
+    resumed = [f"{key.kind} {key.name}" for key in keys if value_at(context.get(key.ref("source")).object, SUSPEND) is False]
+    if not resumed:
+        return ok("Git resumes nothing that the move suspends", cluster="source")
+    fix = FileEdit(f"remove `suspend: false` from {', '.join(resumed)}: in Git, or on K3s if Git does not have it")
+    what = f"{listed(resumed)} has `suspend: false`, so Flux would resume it during the move"
+    return (block if context.plan.is_blocked_by(EDITION_3) else warn)(what, fix, cluster="source")
 
 
 @check(scenario="flux-resumes-itself", when="moving", sources="facts/flux#suspending")
@@ -116,7 +135,7 @@ def _refusal(context: Context, key: ObjectKey, original: Object) -> str:
     try:
         return kube_of(context, "target").refusal_of(key.ref("target"), content)
     except NotServed as error:
-        return error.what
+        return "" if task_for_kind(context.tasks_ahead, key.kind) else error.what
 
 
 @check(scenario="drift-on-release", when="between", reads=("target",), sources="facts/flux#drift, facts/flux#suspending")

@@ -1,0 +1,42 @@
+"""Reads the refusals of a loaded home, and changes its objects."""
+
+import json
+from copy import deepcopy
+
+from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.ports import HttpReply
+
+
+def blocks(home, *subject):
+    return {check for (_, check), verdict in home.findings(*subject).items() if verdict != "warn"}
+
+
+def fix_of(home, check, *subject):
+    """The remedy of a check that does not pass."""
+    (fix,) = (result["fix"] for result in home.preflight(*subject) if result["check"] == check and result["verdict"] not in ("ok", "skip"))
+    return fix
+
+
+def pods_of(workload):
+    return pod_spec(workload["kind"], workload)
+
+
+def with_pods(workload, **fields):
+    changed = deepcopy(workload)
+    pods_of(changed).update(fields)
+    return changed
+
+
+def build_images_for(home, *architectures):
+    """Lets the registry example.org answer. As with Docker, only an image with several builds has an index."""
+    platforms = [{"os": "linux", "architecture": architecture} for architecture in architectures]
+    index = {"manifests": [{"platform": platform} for platform in (*platforms, {"os": "unknown", "architecture": "unknown"})]}
+    image = index if platforms[1:] else {"config": {"digest": "sha256:c0"}}
+    elsewhere = home.network.get
+
+    def get(url, *request):
+        if not url.startswith("https://example.org/"):
+            return elsewhere(url, *request)
+        return HttpReply(200, {}, json.dumps(platforms[0] if url.endswith("/blobs/sha256:c0") else image).encode())
+
+    home.network.get = get

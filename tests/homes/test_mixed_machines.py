@@ -1,0 +1,99 @@
+"""Images in homes with several architectures. In `boards`, the app runs on attic, which is arm64 like porch, and cellar is amd64."""
+
+import pytest
+import yaml
+
+from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of, with_pods
+from tests.support.loaded_home import fresh_talos
+from tests.support.manifests import claim, manifest, workload
+
+CHECK = "images-fit-the-machines"
+NOTES = ("Deployment", "notes", "notes")
+
+
+def select_as_printed(home):
+    lines = fix_of(home, CHECK).partition("\n")[2].partition("in its manifest")[0]
+    home.k3s.put(with_pods(home.k3s.objects[NOTES], **yaml.safe_load(lines)))
+
+
+def give_attic_32_bits(home):
+    home.k3s.objects["Node", "", "attic"]["metadata"]["labels"]["kubernetes.io/arch"] = "arm"
+
+
+def test_no_registry_is_asked_about_an_app_if_all_machines_are_alike(load):
+    home = load("three-machines", manifest("Namespace//notes"), workload("Deployment/notes/notes", image="example.org/notes:1"))
+    asked = []
+    offline = home.network.get
+    home.network.get = lambda url, *_: asked.append(url) or offline()
+    home.init()
+    assert home.findings() == {}
+    assert not [url for url in asked if "example.org" in url]
+
+
+def test_image_for_all_machines_passes_and_an_unknown_one_warns(load):
+    home = load("boards")
+    home.init()
+    assert home.findings()["app/notes", CHECK] == "warn"
+    build_images_for(home, "amd64", "arm64")
+    assert ("app/notes", CHECK) not in home.findings()
+
+
+@pytest.mark.parametrize("architectures", [["arm64"], ["arm", "arm64"]])
+def test_app_has_to_select_the_machines_for_its_image_before_an_evening(load, architectures):
+    home = load("boards")
+    home.init(all_at_once=True)
+    if "arm" in architectures:
+        give_attic_32_bits(home)
+    build_images_for(home, *architectures)
+    assert blocks(home) == {CHECK}
+    assert "plan-can-finish" in blocks(home, "task", "begin-downtime")
+    select_as_printed(home)
+    assert blocks(home) == set()
+
+
+def test_order_in_which_talos_has_no_machine_for_an_image_cannot_finish(load):
+    home = load("boards")
+    home.init()
+    build_images_for(home, "arm64")
+    assert "convert attic or porch before" in fix_of(home, "plan-can-finish")
+    home.edit("phases/migration.yaml", "edition: 3", "edition: 2")
+    assert blocks(home) == set()
+
+
+def test_drain_sends_no_pod_to_a_machine_without_its_image(load):
+    home = load("boards")
+    home.init()
+    home.k3s.put(with_pods(home.k3s.objects[NOTES], nodeName="cellar"))
+    del pods_of(home.k3s.objects[NOTES])["nodeName"]
+    build_images_for(home, "amd64")
+    assert "kubernetes.io/arch: amd64" in fix_of(home, CHECK, "node", "cellar")
+    assert "node/cellar" in next(result["why"] for result in home.preflight() if result["check"] == "plan-can-finish")
+
+
+def test_app_does_not_move_to_a_talos_without_a_machine_for_its_image(load):
+    home = load("boards", talos=fresh_talos())
+    home.init()
+    build_images_for(home, "arm64")
+    assert blocks(home, "app", "notes") == {CHECK}
+    assert "first give Talos a machine with arm64" in fix_of(home, CHECK)
+
+
+def test_image_of_32_bits_blocks_until_the_owner_accepts_it(load):
+    home = load("boards")
+    home.init()
+    give_attic_32_bits(home)
+    build_images_for(home, "arm")
+    assert blocks(home) == {CHECK, "plan-can-finish"}
+    home.edit("phases/migration.yaml", "accept-losses:", f"accept-losses:\n{fix_of(home, CHECK).splitlines()[-1]}\n")
+    assert blocks(home) == set()
+
+
+def test_files_of_postgresql_do_not_move_from_32_bits(load):
+    database = workload("StatefulSet/notes/db", image="example.org/postgres:17", claims=["data"])
+    pods_of(database)["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/var/lib/postgresql/data"}]
+    home = load("one-machine", manifest("Namespace//notes"), database, *claim("notes", "data", local={"path": "/data"}))
+    home.k3s.objects["PersistentVolumeClaim", "notes", "data"]["spec"]["resources"] = {"requests": {"storage": "1Gi"}}
+    home.init(all_at_once=True)
+    give_attic_32_bits(home)
+    build_images_for(home, "arm", "arm64")
+    assert "restore a dump" in fix_of(home, CHECK)

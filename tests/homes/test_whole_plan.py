@@ -1,0 +1,179 @@
+"""`migrate preflight` names what would stop a plan later, and counts on what the plan provides."""
+
+import pytest
+import yaml
+
+from portkey_migrate.apps.platform.seed import SEALED_SECRETS_KEY
+from tests.homes.remedies import blocks, fix_of, pods_of, with_pods
+from tests.support.loaded_home import fresh_talos
+from tests.support.manifests import manifest, of_kustomization, workload
+
+NOTES = [manifest("Namespace//notes"), workload("Deployment/notes/notes")]
+PLAN = "phases/migration.yaml"
+TIDY = ("CronJob", "player", "player-tidy")
+BOTH_STRATEGIES = pytest.mark.parametrize("all_at_once", [False, True])
+
+
+def remove_task(home, name):
+    for file in home.folder.glob("phases/[0-9]*"):
+        phase = yaml.safe_load(file.read_text())
+        phase["do"] = [row for row in phase["do"] if isinstance(row, list) or row.get("task") != name]
+        file.write_text(yaml.safe_dump(phase, sort_keys=False))
+
+
+def answer_as_a_board(machine, line):
+    return "bios\naarch64\n\nRaspberry Pi 4 Model B Rev 1.4\n" if machine == "porch" and "SecureBoot" in line else None
+
+
+# ---- machines ----
+
+
+@BOTH_STRATEGIES
+def test_board_that_the_plan_treats_as_a_pc_blocks(load, all_at_once):
+    home = load("three-machines", *NOTES)
+    home.init(all_at_once=all_at_once)
+    home.ssh = answer_as_a_board
+    assert blocks(home) == {"machine-firmware-fits"}
+
+
+def test_first_machine_waits_for_a_later_one_unless_its_phase_accepts_that(load):
+    home = load("three-machines", *NOTES)
+    home.init()
+    assert blocks(home, "node", "cellar") == set()
+    home.edit(PLAN, home.plan.nodes["attic"].mac, "02:00:00:00:00:07")
+    assert blocks(home, "node", "cellar") == {"plan-can-finish"}
+    assert "the plan stops at node/attic: the card of attic" in home.migrate("preflight", "node", "cellar").text
+    home.edit(f"phases/{home.plan.phase_of('node/attic')}.yaml", "\ndo:", "\naccept: {plan-can-finish: it gets another card}\ndo:")
+    assert blocks(home, "node", "cellar") == blocks(home) == set()
+
+
+def test_later_machine_only_warns_in_a_plan_of_an_earlier_edition(load):
+    home = load("three-machines", *NOTES)
+    home.init()
+    home.edit(PLAN, "edition: 3", "edition: 2")
+    home.ssh = answer_as_a_board
+    assert home.findings() == {("K3s", "machine-firmware-fits"): "warn"}
+    assert home.findings("node", "cellar")["node/cellar", "plan-can-finish"] == "warn"
+
+
+# ---- tasks and commits ----
+
+
+def test_reboots_are_paused_by_a_task_also_without_etcd(load):
+    home = load("three-machines", *NOTES, workload("DaemonSet/kube-system/kured", image="ghcr.io/kubereboot/kured:1.17.0"))
+    home.init()
+    assert blocks(home) == set()
+    assert blocks(home, "node", "cellar") == {"reboots-are-paused"}
+    remove_task(home, "pause-k3s-reboots")
+    line = fix_of(home, "reboots-are-paused").splitlines()[-1]
+    home.edit("phases/1-bootstrap-talos.yaml", "\ndo:\n", f"\ndo:\n{line}\n")
+    assert blocks(home) == set()
+
+
+@BOTH_STRATEGIES
+def test_commit_for_a_root_application_has_a_task_or_blocks(load, all_at_once):
+    home = load("three-machines", "app-of-apps")
+    home.init(all_at_once=all_at_once)
+    assert home.plan.phase_of("task/root-tolerates-a-pause") == "0-ready"
+    assert blocks(home) == set()
+    assert blocks(home, "task", "root-tolerates-a-pause") == {"parent-applications-tolerate-a-pause"}
+    remove_task(home, "root-tolerates-a-pause")
+    assert blocks(home) == {"gitops-pause-is-tolerated"}
+    assert "plan-can-finish" in blocks(home, *(("task", "begin-downtime") if all_at_once else ("node", "cellar")))
+
+
+def test_commit_that_flux_needs_is_demanded_before_talos_exists(load):
+    spec = {"path": "./notes", "sourceRef": {"kind": "GitRepository", "name": "home"}}
+    flux = [
+        workload("Deployment/flux-system/kustomize-controller", image="ghcr.io/fluxcd/kustomize-controller:v1.6.0"),
+        manifest("GitRepository.source.toolkit.fluxcd.io/flux-system/home", {"url": "https://git.example/home.git"}),
+        manifest("Kustomization.kustomize.toolkit.fluxcd.io/flux-system/notes", {**spec, "suspend": False}),
+        manifest("HelmRelease.helm.toolkit.fluxcd.io/flux-system/other", {}),
+    ]
+    home = load("three-machines", *flux, NOTES[0], workload("Deployment/notes/notes", **of_kustomization("notes")))
+    home.init()
+    assert blocks(home) == {"flux-pause-is-tolerated"}
+    assert blocks(home, "node", "cellar") == {"plan-can-finish"}
+    home.k3s.put({**flux[2], "spec": spec})
+    assert blocks(home) == set()
+
+
+# ---- what the plan provides ----
+
+SEALED = [
+    workload("Deployment/kube-system/sealed-secrets-controller", image="bitnami/sealed-secrets-controller:0.30.0"),
+    manifest("Secret/kube-system/sealed-secrets-key", labels={SEALED_SECRETS_KEY: "active"}),
+    manifest("SealedSecret.bitnami.com/notes/login", {}),
+]
+
+
+def test_fresh_talos_blocks_only_the_move_itself_while_the_plan_installs_what_it_lacks(load):
+    home = load("three-machines", *NOTES, *SEALED, talos=fresh_talos())
+    home.init()
+    assert home.findings() == {}
+    assert blocks(home, "app", "notes") >= {"kinds-are-served", "settings-are-on-target"}
+    remove_task(home, "seed-gitops-keys")
+    assert blocks(home) == {"settings-are-on-target"}
+    remove_task(home, "install-sealed-secrets")
+    assert "kinds-are-served" in blocks(home)
+
+
+def test_task_after_the_app_provides_nothing_for_it(load):
+    home = load("three-machines", *NOTES, *SEALED, talos=fresh_talos())
+    home.init()
+    remove_task(home, "seed-gitops-keys")
+    (home.folder / "phases/9-late.yaml").write_text("goal: Talos has the keys\ndo: [task: seed-gitops-keys]\n")
+    assert blocks(home) == {"settings-are-on-target"}
+
+
+def test_evening_warns_only_of_a_kind_that_no_task_installs(load):
+    home = load("one-machine", *NOTES, *SEALED)
+    home.init(all_at_once=True)
+    assert home.findings() == {}
+    remove_task(home, "install-sealed-secrets")
+    assert home.findings() == {("app/notes", "kinds-are-served"): "warn"}
+
+
+def test_address_of_an_app_moves_to_the_metallb_that_the_plan_installs(load):
+    spec = {"type": "LoadBalancer", "selector": {"app": "notes"}, "ports": [{"port": 53, "protocol": "UDP"}], "externalTrafficPolicy": "Local"}
+    metallb = [
+        workload("Deployment/metallb-system/controller", image="quay.io/metallb/controller:v0.15.2"),
+        manifest("IPAddressPool.metallb.io/metallb-system/home", {"addresses": ["192.0.2.200-192.0.2.210"]}),
+        manifest("Service/notes/notes", spec, status={"loadBalancer": {"ingress": [{"ip": "192.0.2.200"}]}}),
+    ]
+    home = load("three-machines", *NOTES, *metallb, talos=fresh_talos())
+    home.init()
+    assert blocks(home) == set()
+    assert blocks(home, "app", "notes")
+
+
+# ---- remedies ----
+
+
+@pytest.fixture
+def player(load):
+    home = load("three-machines", "pinned-folder")
+    home.init(decides=False)
+    home.decide(way="copy", method="copy")
+    return home
+
+
+def test_app_that_names_its_machine_gets_the_lines_for_a_label(player):
+    assert "label node porch runs-player=true" in fix_of(player, "plan-can-finish")
+
+
+def test_affinity_says_where_the_folder_of_a_cron_job_is(player):
+    terms = [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["porch", "shed"]}]}]
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}
+    player.k3s.put(with_pods(player.k3s.objects[TIDY], nodeSelector={}, affinity=affinity))
+    assert blocks(player) == {"plan-can-finish"}
+
+
+def test_data_of_a_refused_app_is_not_offered_for_leave_behind(player):
+    del pods_of(player.k3s.objects[TIDY])["nodeSelector"]
+    assert "leave-behind" not in fix_of(player, "data-on-machines-is-in-the-plan")
+
+
+def test_folder_cannot_be_both_copied_and_left_behind(player):
+    player.edit(PLAN, "\nedition:", "\nleave-behind: {host-paths: [/mnt/media/films/]}\nedition:")
+    assert "remove /mnt/media/films from `leave-behind`" in fix_of(player, "app-is-as-planned")

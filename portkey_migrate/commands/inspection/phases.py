@@ -11,6 +11,7 @@ from portkey_migrate.commands.inspection.addresses import kept, serves_at_nodes
 from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.home import Home, gives_addresses
 from portkey_migrate.commands.inspection.installs import Item
+from portkey_migrate.commands.inspection.platform_services import ending_with_k3s
 from portkey_migrate.commands.inspection.products import ingress_services
 from portkey_migrate.core.model import EXPORTED
 from portkey_migrate.core.model.changes import ObjectKey
@@ -129,6 +130,7 @@ def _bootstrap(home: Home, first: str, *others: str) -> Iterator[Row]:
 def _network(home: Home, first: str) -> Iterator[Row]:
     """Creates the cluster on the first machine, and gives it a network."""
     yield Item({"task": "bootstrap-etcd"}, f"once, on {first}")
+    yield from installs.tasks_before_cilium(home)
     cilium = [
         "helm", "upgrade", "--install", "cilium", "cilium", "--repo", "https://helm.cilium.io", "--version", VERSIONS["cilium"].proposed,
         "--namespace", "kube-system", "--values", "{plan}/talos/cilium.yaml", "--kube-context", "{target}", "--wait",
@@ -160,8 +162,9 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
             yield Item({"task": "names-lead-to-talos"}, "says which DNS records to change, and checks them")
     moving = {address for app in home.apps if has_pool and not app.installed for address in app.moving_addresses}
     ending = {app.name: [address for address in app.addresses if address not in moving] for app in home.apps}
+    ending |= ending_with_k3s(home)
     if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:
-        question = f"These apps have an address of their own, which ends with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
+        question = f"These addresses end with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
         yield Item({"task": "clients-use-new-addresses", "ask": question})
     if machines:
         question = (

@@ -10,6 +10,7 @@ from portkey_migrate.apps.platform.provided import pending, task_for_pool
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import CLUSTERS, OpenPort, value_at
@@ -35,7 +36,9 @@ def clients_know_the_address(context: Context) -> CheckResult:
     for name, [*ports] in groupby((port for port in inventory.open_ports if not port.moves), _name):
         if ports[0].addresses:
             new = published_addresses(context.get(ports[0].service_ref("target")).object)
-            staying.append(f"{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else 'no address yet'} on Talos")
+            controller = private_class(context.get(ports[0].service_ref("source")).object)
+            missing = f"no address from {controller} yet" if controller else "no address yet"
+            staying.append(f"{name} has {listed(ports[0].addresses)} on K3s, and {listed(new) if new else missing} on Talos")
         elif numbers := [str(port.node_port) for port in ports if port.node_port]:
             staying.append(f"{name} has node port {listed(list(dict.fromkeys(numbers)))} on all nodes, also on those of K3s")
     if external := _external_ips(context):
@@ -65,11 +68,27 @@ def node_ports_are_free(context: Context) -> CheckResult:
 
 @check(real_case=_REAL_CASE, sources=ONE_ADDRESS)
 def addresses_can_move(context: Context) -> CheckResult:
-    """Talos can announce each address that moves with the app, and neither cluster can give it to another Service. Talos announces no external IP."""
+    """Talos can announce each address that moves with the app, and no other Service can get it. It announces no external IP or private Service."""
+    if opened := _opened_on_talos(context):
+        what = f"Service {listed(opened)} lacks its `loadBalancerClass` on Talos, so your whole network can reach it there"
+        fix = Fix("let the next move create it again", back_to_planned(context.subject))
+        return block(what, fix, value=len(opened), threshold=0, cluster="both")
     ports = [port for port in inventory_of(context).open_ports if port.moves]
     nothing_moves = ok("no address moves with the app", value=0, threshold=0, cluster="both")
     result = judge_move(context, ports, _of_the_app(context, ports)) if ports else nothing_moves
     return _with_external_addresses(context, result) if result.passes else result
+
+
+def _opened_on_talos(context: Context) -> list[str]:
+    """The private Services whose copies have no class. Earlier releases made such copies, and the class of a Service cannot be changed."""
+    inventory = inventory_of(context)
+    opened = []
+    for name, port in {_name(port): port for port in inventory.open_ports if not port.moves and not inventory.installed}.items():
+        if private_class(context.get(port.service_ref("source")).object):
+            copy = context.get(port.service_ref("target")).object
+            if value_at(copy, "spec.type") == "LoadBalancer" and not value_at(copy, CLASS):
+                opened.append(name)
+    return opened
 
 
 def _external_ips(context: Context) -> list[str]:
@@ -147,7 +166,7 @@ def _of_the_clusters(context: Context, address: str) -> Iterator[Obstacle]:
         yield f"{product.name} on Talos announces no address", "create an L2Advertisement or a BGPAdvertisement on Talos"
     for service in context.list("source", "Service"):  # a released address returns to its pool
         is_waiting = value_at(service, "spec.type") == "LoadBalancer" and not value_at(service, "status.loadBalancer.ingress")
-        if is_waiting and all(value_at(service, request) in (None, "", address) for request in pools.REQUESTS):
+        if is_waiting and not private_class(service) and all(value_at(service, request) in (None, "", address) for request in pools.REQUESTS):
             yield f"{name_of(service)} waits for an address on K3s, and would get {address}", "let it ask for another address, or delete it"
 
 

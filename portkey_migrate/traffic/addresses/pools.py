@@ -18,6 +18,7 @@ from portkey_migrate.apps.platform.provided import task_for_pool
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
+from portkey_migrate.core.cluster.load_balancer_classes import private_class
 from portkey_migrate.core.model import App, Fields, OpenPort, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import TCP, UDP
@@ -238,7 +239,7 @@ def ports_of(service: Manifest, *, moves: bool) -> Iterator[OpenPort]:
 def can_move(key: ObjectKey, own: Sequence[ObjectKey], assignment: Assignment) -> bool:
     """Whether a Service has one address from a pool, which only Services among `own` have."""
     index, addresses = assignment.index, published_addresses(assignment.objects[key])
-    if len(addresses) != 1:
+    if len(addresses) != 1 or private_class(assignment.objects[key]):
         return False
     of_nodes = {entry.get("address") for node in index.of_kind("Node") for entry in value_at(assignment.objects[node], "status.addresses") or []}
     if addresses[0] in of_nodes or not is_of_a_pool(addresses[0], assignment):

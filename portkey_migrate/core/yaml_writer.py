@@ -66,3 +66,8 @@ def entry(key: str, data: Any, comment: str = "") -> str:
 def decide(choices: Sequence[object] | str) -> dict[str, Any]:
     """A value that the operator has to choose. `choices`: the possible values, or a description."""
     return {"decide": choices if isinstance(choices, str) else list(choices)}
+
+
+def one_of(choices: Sequence[object]) -> object:
+    """The only possible value, or else a decision."""
+    return choices[0] if len(choices) == 1 else decide(choices)

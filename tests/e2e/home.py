@@ -4,13 +4,13 @@ import re
 import shutil
 from copy import deepcopy
 
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from tests.e2e import programs
 from tests.e2e.case import Case
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site import charts, hardware
 from tests.e2e.site.cluster import K3S, Cluster
 from tests.e2e.site.k3s_host import K3sHost
-from tests.e2e.site.network import COMPUTER
 from tests.e2e.site.talos_cluster import TalosCluster
 from tests.e2e.site.talos_machine import PATCH, TalosMachine
 from tests.e2e.site.talos_root import VERSION
@@ -48,14 +48,11 @@ class Home(Case):
         """Runs `migrate init`, and decides what it leaves open about the new cluster."""
         self.migrate(f"init --source-context {self.source.name} {options}")
         shutil.copy(PATCH, self.folder / "talos")
-        machines = {
-            "installer": f"factory.talos.dev/metal-installer/{'0' * 64}:{VERSION}",
-            "gateway": COMPUTER,
-            "nameserver": COMPUTER,
-            "patches": [f"talos/{PATCH.name}"],
-        }
-        target = {"vip": VIP, "takes-over-vip": K3S_ADDRESS, "talos": VERSION, "kubernetes": f"v{programs.KUBERNETES}", "machines": machines}
-        self.edit("migration.yaml", {"target": target, "nodes": {name: {"mac": host.machine.mac} for name, host in self.hosts.items()}})
+        settings = self.folder / "phases" / "migration.yaml"
+        settings.write_text(settings.read_text().replace(PROPOSED_TALOS, VERSION))
+        machines = {"patches": [f"talos/{PATCH.name}"]}
+        target = {"vip": VIP, "takes-over-vip": K3S_ADDRESS, "kubernetes": f"v{programs.KUBERNETES}", "machines": machines}
+        self.edit("migration.yaml", {"target": target})
         self.edit("apps.yaml", {"defaults": {"soak": "1s", "outage": "10m"}})
         self._charts = charts.serve(self.site, self.folder.parent / "charts", charts.use_in_plan(self.folder))
 

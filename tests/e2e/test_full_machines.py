@@ -56,9 +56,9 @@ def answer_the_questions(home):
     home.write_plan()
     file = home.folder / "phases" / "migration.yaml"
     plan = yaml.safe_load(file.read_text())
-    for holder, key, first_choice in ((plan["nodes"]["barn"], "accept-waiting", ["encoder"]), (plan["node-names"], "hall", "garage")):
-        holder[key] = holder[key]["decide"][0]
-        assert holder[key] == first_choice
+    barn = plan["nodes"]["barn"]
+    barn["accept-waiting"] = barn["accept-waiting"]["decide"][0]
+    assert (barn["accept-waiting"], plan["node-names"]) == (["encoder"], {"hall": "garage"})
     file.write_text(yaml.safe_dump(plan, sort_keys=False))
     assert "etcd of K3s" not in home.migrate("lint")
     assert home.json("plan")["durationSeconds"] == 2  # two soaks of one second for three apps

@@ -13,6 +13,7 @@ import yaml
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
 from tests.e2e.site import hardware
+from tests.e2e.site.network import COMPUTER
 from tests.e2e.site.waiting import wait_for
 
 CHECK, BLOCKED, ROLLED_BACK = "no-data-ends-with-a-pod", 3, 6
@@ -201,6 +202,13 @@ def test_records_in_an_empty_dir_stop_a_drain(start_home):
 def test_records_in_an_empty_dir_stop_the_downtime_of_all_apps(start_home):
     home = start_home(buttery="192.168.1.133")
     home.write_plan("--strategy all-at-once")
+    assert home.json("inventory")["undecided"] == ["all-at-once.exports", "nodes.buttery.install-disk"]
+    written = yaml.safe_load((home.folder / "phases" / "migration.yaml").read_text())
+    machines = written["target"]["machines"]
+    node = written["nodes"]["buttery"]
+    assert (machines["gateway"], machines["nameserver"], node["mac"]) == (COMPUTER, COMPUTER, home.hosts["buttery"].machine.mac)
+    assert node["install-disk"]["decide"] == [disk.symlinks[0] for disk in (hardware.empty_disk(), hardware.k3s_disk())]
+    home.edit("migration.yaml", {"nodes": {"buttery": {"install-disk": node["install-disk"]["decide"][0]}}})
     home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
     assert f"{CHECK}: this data is in no persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
     assert home.faults() == []

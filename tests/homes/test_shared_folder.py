@@ -12,7 +12,10 @@ def planned(load, way, *more):
     home = load("one-machine", "shared-folder", *more)
     home.ssh = lambda _, line: "\n".join(ON_BTRFS) + "\n" if line.startswith("path=$(realpath") else None
     home.screen = home.init(all_at_once=True, decides=False)
-    home.decide(way=way, method="copy" if way == "copy" else "handover")
+    home.decide()
+    if way == "disk":  # `init` does not offer it for Btrfs
+        home.edit("phases/apps.yaml", "way: copy", "way: disk")
+        home.edit("phases/apps.yaml", "method: copy", "method: handover")
     return home
 
 

@@ -32,7 +32,7 @@ from tests.support.lab_worlds import new_world
 ANSWERS = {
     "API server": "192.168.0.99", "installer": f"factory.talos.dev/installer/abc:{PROPOSED_TALOS}", "router": "192.168.0.1",
     "DNS server": "192.168.0.1", "ISO": f"local:iso/talos-{PROPOSED_TALOS}-nocloud-amd64.iso",
-    "new disks": "local-lvm", "mapping": "zigbee", "MAC address": "bc:24:11:ad:b2:f3", "restic repository": "rest:http://192.168.0.5:8000/home",
+    "new disks": "local-lvm", "mapping": "zigbee", "overlay": "rpi_generic", "MAC address": "bc:24:11:ad:b2:f3", "restic repository": "rest:http://192.168.0.5:8000/home",
 }  # fmt: skip
 
 

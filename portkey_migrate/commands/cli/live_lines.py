@@ -49,6 +49,11 @@ class LiveLines:
             self.pause()
             self.clear()
 
+    def retitle(self, title: str) -> None:
+        if self._title:
+            self._title = title
+            self.show()
+
     def show(self, source: GetLines = lambda: ()) -> None:
         """Draws the lines of `source` until the next output. Without any, it counts the seconds."""
         with self._drawing:

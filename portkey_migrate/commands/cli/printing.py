@@ -34,6 +34,11 @@ def busy(title: str) -> Iterator[None]:
         yield
 
 
+def busy_with(title: str) -> None:
+    """Says inside `busy` what the command does next."""
+    LIVE.retitle(title)
+
+
 def result(page: Page, fmt: str = "table") -> None:
     """Prints the result of a command on stdout."""
     LIVE.clear()

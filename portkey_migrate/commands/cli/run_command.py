@@ -66,12 +66,12 @@ class SharedOptions(NamedTuple):
 
         return session.load_plan(self.plan_folder)
 
-    def view(self, *, needs_journal: bool = True, finishes: bool = False) -> AbstractContextManager[Viewer]:
+    def view(self, *, needs_journal: bool = True, finishes: bool = False, draft: Plan | None = None) -> AbstractContextManager[Viewer]:
         """A read-only session. `needs_journal`: clusters that another journal migrates are an error, and not only a warning."""
         from portkey_migrate.commands.session import other_migrations, session
 
         on_found = other_migrations.refuse if needs_journal else warn_of_other_migration
-        return session.view(self.plan_folder, self.state_folder, self.options(), on_found, finishes=finishes)
+        return session.view(self.plan_folder, self.state_folder, self.options(), on_found, finishes=finishes, draft=draft)
 
     def options(self) -> Options:
         """Options for a session. Its libraries write logs, so logging is set up here."""

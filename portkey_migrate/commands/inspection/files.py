@@ -17,8 +17,10 @@ from portkey_migrate.commands.inspection.addresses import AT_NODES, pools_for_ci
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.connection_wait import connection_wait_lines
 from portkey_migrate.commands.inspection.example import example_folder
-from portkey_migrate.commands.inspection.folders import large_folders, method_line, volume_lines
-from portkey_migrate.commands.inspection.home import Home, Machine, describe, free_range, left_out
+from portkey_migrate.commands.inspection.folders import may_keep_a_disk, method_line, volume_lines
+from portkey_migrate.commands.inspection.home import Home, describe, free_range, left_out
+from portkey_migrate.commands.inspection.machine_settings import Setting, common_settings, own_settings
+from portkey_migrate.commands.inspection.machines import Machine
 from portkey_migrate.commands.inspection.memory import memory_lines
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
@@ -33,7 +35,7 @@ from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.plan.secrets import is_secret_key
 from portkey_migrate.core.text import listed
-from portkey_migrate.core.yaml_writer import decide, entry, value
+from portkey_migrate.core.yaml_writer import decide, entry, one_of, value
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 from portkey_migrate.systems.talos.documents import SCHEMATIC
 
@@ -48,7 +50,7 @@ def files(home: Home) -> dict[str, str]:
         name = f"{number}-{phase.name}"
         out[f"phases/{name}.yaml"] = _phase(phase, before)
         before = name
-    return out | dict(_manifests(home)) | dict(schematics.files(home)) | gitops.files(home)
+    return out | dict(_manifests(home)) | schematics.files(home) | gitops.files(home)
 
 
 # ---- migration.yaml ----
@@ -80,23 +82,28 @@ def migration(home: Home) -> str:
         lines += [
             entry("etcd-snapshots", f"~/{home.name}-etcd-snapshots", "on your machine; contains secrets"),
             "",
-            *(_WITHOUT_PROXMOX if not any(machine.vm for machine in home.machines) else ()),
+            *(_WITHOUT_PROXMOX if (usual := schematics.usual_machine(home)) and not usual.vm else ()),
             "nodes: # in the order of their conversion",
         ]
-        lines += [f"  {_node(home, machine)}" for name in home.order.machines for machine in home.machines if machine.name == name]
+        for machine in sorted(home.converted, key=lambda machine: home.order.machines.index(machine.name)):
+            lines += [f"  {line}" for line in _node(home, machine)]
+        lines += [f"  # {name} is retired: it stays in K3s until the end, and gets no Talos" for name in home.retired]
     else:
         lines += [
             *([""] if lines[-1] else []),
             "# The machines of K3s stay as they are:",
             *(f"# {one.name} ({one.address}): {one.description}" for one in home.machines),
         ]
-    names = ((old, new[0] if len(new) == 1 else decide([*new] or "the name of a node of Talos")) for old, new in home.order.node_names.items())
-    lines += ["", "node-names: # apps select these nodes by name; their copies on Talos select the other one"] if home.order.node_names else []
-    lines += [f"  {entry(old, new)}" for old, new in names]
-    lines += [*_components(home), *_leave_behind(home)]
+    lines += [*_node_names(home), *_components(home), *_leave_behind(home)]
     if missing := [*left_out(home, carried_settings(installs.planned_tasks(home))), *installs.doubts(home), *schematics.doubts(home)]:
         lines += ["", "# `migrate lint` repeats each line until you delete it.", "doubts:", *(f"  - {value(one)}" for one in missing)]
     return _text(lines)
+
+
+def _node_names(home: Home) -> list[str]:
+    """If the plan converts machines, its order works only with the first name. Before Talos has a node, there is nothing to choose."""
+    lines = [f"  {entry(old, new[0] if home.converts_machines else one_of(new))}" for old, new in home.order.node_names.items() if new]
+    return ["", "node-names: # apps select these nodes by name; their copies on Talos select the other one", *lines] if lines else []
 
 
 def _components(home: Home) -> list[str]:
@@ -128,7 +135,7 @@ _WITHOUT_PROXMOX = (
 def _k3s(home: Home) -> Iterator[str]:
     if home.zone_of_k3s:
         yield entry("timezone", home.zone_of_k3s, "of its server; CronJobs and Pods that follow it keep it on Talos")
-    if not home.converts_machines and (vms := {machine.name: machine.vm for machine in home.machines if machine.vm}):
+    if vms := {machine.name: machine.vm for machine in home.machines if machine.vm and machine not in home.converted}:
         yield entry("vms", vms, "in Proxmox; each needs a snapshot before data moves")
     if home.generated_secrets not in ([], list(PlatformNames.global_secrets)):
         yield entry("global-secrets", home.generated_secrets, "a Job generates passwords in these namespaces")
@@ -141,16 +148,12 @@ def _new_cluster(home: Home) -> Iterator[str]:
     yield entry("services", SERVICES)
     yield entry("talos", PROPOSED_TALOS)
     yield entry("kubernetes", *kubernetes_for_talos(home))
-    example = f"factory.talos.dev/{schematics.platform_of(home)}-installer/ID:{PROPOSED_TALOS}"
     yield "machines: # what each Talos machine gets; a node can have its own values"
-    yield "  " + entry("installer", decide(f"the installer image with the ID of {SCHEMATIC}, such as {example}"))
-    yield "  " + entry("gateway", decide("the address of your router"))
-    yield "  " + entry("nameserver", decide("the address of your DNS server"))
-    if any(machine.vm for machine in home.machines):
+    yield from (f"  {entry(key, *setting)}" for key, setting in common_settings(home).items())
+    if vms := [machine for machine in home.converted if machine.vm]:
         nodes = home.source.all("Node")
-        architecture = value_at(nodes[0], "status.nodeInfo.architecture") or "amd64"
-        yield "  " + entry("iso", decide(f"the Talos ISO in Proxmox, such as local:iso/talos-nocloud-{architecture}.iso"))
-        yield "  " + entry("storage", decide("the storage in Proxmox for the new disks, such as local-lvm"))
+        example = f"local:iso/nocloud-{vms[0].architecture}.iso"
+        yield "  " + entry("iso", decide(f"the ISO that {SCHEMATIC} names, once it is in Proxmox, such as {example}"))
         copied = [mount for mount in home.mounts if mount.way == COPY and mount.apps]
         claims = sum(quantity(mount.size) for mount in copied)
         with_longhorn = LONGHORN in (home.products[1].volumes, *(mount.storage for mount in copied))
@@ -161,18 +164,22 @@ def _new_cluster(home: Home) -> Iterator[str]:
 def _existing_cluster(home: Home) -> Iterator[str]:
     systems = (str(value_at(node, "status.nodeInfo.osImage")) for node in home.on_talos.all("Node"))
     version = next((system.removeprefix("Talos (").rstrip(")") for system in systems if system.startswith("Talos (")), PROPOSED_TALOS)
-    if any(folder for app in home.apps for folder in large_folders(home, app)):
+    if any(may_keep_a_disk(home, app) for app in home.apps):
         yield entry("talos", version, "talosctl needs this minor version to mount a disk")
 
 
-def _node(home: Home, machine: Machine) -> str:
-    how: dict[str, Any] = {"vm": machine.vm} if machine.vm else {"mac": decide(f"the MAC address of {machine.name}")}
-    how["becomes"], comment = "controlplane" if machine.name in home.order.control_planes else "worker", machine.description
-    how |= {} if machine.server else {"agent": True}
+def _node(home: Home, machine: Machine) -> list[str]:
+    """One line, unless a key needs a comment of its own."""
+    settings = own_settings(home, machine)
+    settings["becomes"] = Setting("controlplane" if machine.name in home.order.control_planes else "worker")
+    settings |= {} if machine.server else {"agent": Setting(value=True)}
+    comment = machine.description
     if waiting := home.order.waiting.get(machine.name):
-        how["accept-waiting"] = decide([list(waiting), []])
+        settings["accept-waiting"] = Setting(decide([list(waiting), []]))
         comment += f". No other machine can run {', '.join(waiting)}. May that be down from this drain until it runs on Talos?"
-    return entry(machine.name, how, comment)
+    if "board" in settings or any(setting.comment for setting in settings.values()):
+        return [entry(machine.name, None, comment), *(f"  {entry(key, *setting)}" for key, setting in settings.items())]
+    return [entry(machine.name, {key: setting.value for key, setting in settings.items()}, comment)]
 
 
 # ---- apps.yaml ----
@@ -218,7 +225,7 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
         lines.append(
             "    " + entry("http", http, "null: it does not speak HTTP there" if not isinstance(http, str) and None in http.values() else "")
         )
-    if any(large_folders(home, app)) and not home.all_at_once:
+    if may_keep_a_disk(home, app) and not home.all_at_once:
         lines.append("    outage: 30m # with the time to carry a disk")
     elif proposal.method == "database":
         lines.append("    outage: 10m")
@@ -238,10 +245,10 @@ def _devices(home: Home, app: FoundApp) -> Iterator[str]:
         return
     with_usb = [machine.name for machine in home.machines if any(device.startswith("usb") for device in machine.devices)]
     holders = app.nodes or with_usb
-    others = [machine.name for machine in home.machines if machine.name not in holders]
+    others = [machine.name for machine in home.converted if machine.name not in holders]
     if home.converts_machines and others and set(holders) & set(with_usb):
         mapping = decide("the name of the device's mapping in Proxmox (Datacenter, Resource Mappings)")
-        yield entry("usb", {"node": decide(others), "mapping": mapping}, "the Talos node that gets the device")
+        yield entry("usb", {"node": one_of(others), "mapping": mapping}, "the Talos node that gets the device")
     yield "while-stopped:"
     yield "  " + entry("talos", f"Is the device of {app.name} connected to a Talos node on which the app can run?")
     yield "  " + entry("k3s", f"Is the device of {app.name} connected to {' or '.join(app.nodes) or 'its K3s node'} again?")

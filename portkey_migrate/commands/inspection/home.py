@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from ipaddress import IPv4Network
-from typing import Any, NamedTuple
+from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
 from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of
 from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.apps.storage.nfs import share_of
+from portkey_migrate.apps.storage.ways import Ways
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
+from portkey_migrate.commands.inspection.machine_facts import MachineFacts
+from portkey_migrate.commands.inspection.machines import Machine, machine_of
 from portkey_migrate.commands.inspection.order import SOAK, at_once, nodes_named_by_apps, search_for, with_other_names
 from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
 from portkey_migrate.core.cluster.names import CEPH_RBD
@@ -28,40 +30,9 @@ from portkey_migrate.data.discovery import Mount, list_mounts
 from portkey_migrate.moves.order.proof import TWO_CONTROL_PLANES
 from portkey_migrate.moves.order.search import Order
 from portkey_migrate.moves.proposed_methods import Proposal, propose_methods
+from portkey_migrate.systems.k3s.hardware import WIFI
 from portkey_migrate.systems.kube.helm_values import ChartValues
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, Range, address_range, ranges_of
-
-# ---- the machines ----
-
-_COMMON = ("cpu", "memory", "pods", "ephemeral-storage", "hugepages-")  # what every node has
-_DEVICE_KEYS = ("usb", "hostpci")
-
-
-class Machine(NamedTuple):
-    name: str
-    address: str
-    server: bool
-    etcd: bool
-    devices: tuple[str, ...] = ()
-    vm: int = 0  # its id in Proxmox; 0: it is not a VM, or Proxmox was not asked
-    host: str = ""  # its Proxmox host
-
-    @property
-    def description(self) -> str:
-        role = "server, etcd" if self.etcd else "server without etcd" if self.server else "agent"
-        return ", ".join([role, *([f"on {self.host}"] if self.host else []), *self.devices])
-
-
-def _machine(node: Mapping[str, Any], apps: Sequence[FoundApp], vms: Mapping[str, Mapping[str, Any]]) -> Machine:
-    name, labels = str(node["metadata"]["name"]), node["metadata"].get("labels") or {}
-    devices = [key for key in value_at(node, "status.allocatable") or {} if not key.startswith(_COMMON)]
-    devices += [f"the only one for {app.name}" for app in apps if app.nodes == (name,)]
-    vm = vms.get(name, {})
-    devices += [f"{key}: {one}" for key, one in (vm.get("config") or {}).items() if key.startswith(_DEVICE_KEYS)]
-    address = next((str(one["address"]) for one in value_at(node, "status.addresses") or [] if one.get("type") == "InternalIP"), "")
-    etcd = "node-role.kubernetes.io/etcd" in labels
-    return Machine(name, address, is_server(node), etcd, tuple(devices), int(vm.get("id", 0)), str(vm.get("host", "")))
-
 
 # ---- the home ----
 
@@ -84,6 +55,15 @@ class Home:
     values_in_git: Callable[[str], Mapping[str, Any] | None] = lambda _: None  # of a file in the checkout; None: it is not there
     files_in_git: Callable[[str], Mapping[str, str | None]] = lambda _: {}  # below a folder of the checkout; None: it is no readable text
     zone_of_k3s: str = ""  # "": K3s has not told it
+    facts: Mapping[str, MachineFacts] = field(default_factory=dict)  # by the name of the machine
+    retired: Sequence[str] = ()  # machines that get no Talos
+    overlays: Mapping[str, str] = field(default_factory=dict)  # of the boards that the owner has named
+
+    def with_facts(self, facts: Mapping[str, MachineFacts]) -> Home:
+        """A copy that keeps what was computed about the apps, which takes seconds for a large cluster."""
+        home = replace(self, facts=facts)
+        vars(home).update(assignment=self.assignment, apps=self.apps, proposals=self.proposals)
+        return home
 
     @cached_property
     def on_talos(self) -> Contents:
@@ -93,6 +73,10 @@ class Home:
     @cached_property
     def assignment(self) -> Assignment:
         return propose(self.source.cluster)
+
+    @cached_property
+    def ways(self) -> Ways:
+        return Ways(self.assignment.index)
 
     @cached_property
     def mounts(self) -> list[Mount]:
@@ -105,14 +89,21 @@ class Home:
     @cached_property
     def machines(self) -> list[Machine]:
         """Those that K3s needs longest come last: its servers, and of these the one through which the kubeconfig reaches it."""
-        found = [_machine(node, self.apps, self.vms) for node in self.source.all("Node")]
-        named = {machine for machine in found if {machine.address, machine.name} & {*self.api_addresses}}
+        found = [machine_of(node, self.apps, self.vms, self.facts) for node in self.source.all("Node")]
+        found = [machine._replace(overlay=self.overlays.get(machine.name, "")) for machine in found]
+        named = {machine.name for machine in found if {machine.address, machine.name} & {*self.api_addresses}}
         needed = {app.nodes for app in self.apps}
-        return sorted(found, key=lambda machine: (machine.server, machine in named, (machine.name,) in needed, len(machine.devices), machine.name))
+        found.sort(key=lambda machine: (machine.server, machine.name in named, (machine.name,) in needed, len(machine.devices), machine.name))
+        return found
+
+    @property
+    def converted(self) -> list[Machine]:
+        """The machines that get Talos."""
+        return [machine for machine in self.machines if machine.name not in self.retired] if self.converts_machines else []
 
     @cached_property
     def order(self) -> Order:
-        machines = {machine.name: machine.vm for machine in self.machines if self.converts_machines}
+        machines = {machine.name: machine.vm for machine in self.converted}
         search = search_for(self.assignment, [app for app in self.apps if app.workloads], self.proposals, machines)
         if machines:
             return at_once(search) if self.all_at_once else with_other_names(search)
@@ -190,11 +181,22 @@ def _is_of_its_cluster(secret: Mapping[str, Any]) -> bool:
     return labels_of(secret).get("owner") == "helm" or "kubernetes.io/service-account.name" in annotations_of(secret)
 
 
+def work_for_the_owner(home: Home) -> Iterator[str]:
+    """What this home needs on Talos, and no plan provides."""
+    if with_ceph := sorted(MachineData(home.source).ceph_machines()):
+        yield f"Ceph runs inside K3s, on {listed(with_ceph)}. `migrate` copies its volumes, but a Ceph on Talos stays your work."
+    if on_vpn := sorted(machine.name for machine in home.machines if machine.is_on_vpn):
+        yield f"K3s reaches {listed(on_vpn)} through a VPN. A VPN on Talos stays your work: each node needs a `config` of your own."
+    for machine in home.converted:
+        if (link := machine.facts.hardware.link_with(machine.address)) and link.kind == WIFI:
+            yield f"Talos has no Wi-Fi. Connect {machine.name} by cable, and move {machine.address} to that card."
+
+
 def warnings(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     """True sentences about the data of this home that its owner may not know, the most important first."""
     claims = [(app.name, claim) for app in home.apps for claim in app.claims]
     if unsaved := sorted({app for app, claim in claims if not claim.backed_up}):
-        yield f"No backup was found for the data of {listed(unsaved)}. Only backups by VolSync were looked for."
+        yield f"No backup was found for the data of {listed(unsaved)}. VolSync, Longhorn and Velero were asked."
     # A `hostPath` may name no node.
     if on_disks := [(app, claim.node) for app, claim in claims if claim.node or claim.storage == LOCAL_PATH]:
         apps, nodes = sorted({app for app, _ in on_disks}), sorted({node or "one machine" for _, node in on_disks})
@@ -208,6 +210,8 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     """What the plan does not contain although it is needed, or although K3s may have it. `copied`: the settings that tasks copy."""
     if home.order.obstacle:
         yield home.order.obstacle
+    for old, new in home.order.node_names.items() if home.converts_machines else ():
+        yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can get Talos only after they have moved."
     if soaks := home.order.soaks_with_two_control_planes:
         yield f"The apps need room on a second machine, so {TWO_CONTROL_PLANES.format(duration(soaks * SOAK))}."
     if lost := sorted({data.what for data in home.data_without_app}):

@@ -13,8 +13,14 @@ from portkey_migrate.core.model.kind_names import group_and_kind
 from portkey_migrate.data.discovery import list_mounts
 
 
-def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence[tuple[str, str]]]) -> dict[str, Any]:
-    """The content of the document. `blockers`: for each app, the id and the message of each check that blocks it."""
+def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence[tuple[str, str]]], undecided: Sequence[str] = ()) -> dict[str, Any]:
+    """The content of the document.
+
+    `blockers`: for each app, the id and the message of each check that blocks it. `undecided`: the paths of the plan's open decisions.
+    """
+    open_keys = {name: [path.removeprefix(f"apps.{name}.") for path in undecided if path.startswith(f"apps.{name}.")] for name in plan.apps}
+    # A stand-in for an open decision can be what a check refuses.
+    blockers = {name: found for name, found in blockers.items() if not open_keys[name]}
     apps = [
         {
             "name": name,
@@ -22,6 +28,7 @@ def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence
             "namespaces": list(app.namespaces) or sorted({key.namespace for key in app.named}),
             "deployedBy": [str(key) for key in app.deployed_by],
             "blockedBy": [{"check": check, "message": message} for check, message in blockers.get(name, ())],
+            "undecided": open_keys[name],
         }
         for name, app in assignment.apps.items()
     ]
@@ -31,6 +38,7 @@ def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence
         "volumes": [mount.data() for mount in list_mounts(assignment, plan)],
         "hosts": _hosts(assignment),
         "unread": dict(assignment.unread),
+        "undecided": list(undecided),
     }
 
 

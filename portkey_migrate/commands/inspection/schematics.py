@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from portkey_migrate.apps.assignment.objects import labels_of, pod_template
 from portkey_migrate.apps.nodes.placement import quantity, requests_of
 from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.inspection.machines import Machine
 from portkey_migrate.commands.inspection.products import LONGHORN
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model.boards import Board
+from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.yaml_writer import value
 from portkey_migrate.systems.talos.documents import SCHEMATIC
+from portkey_migrate.systems.talos.schematics import FACTORY, FOR_PCS, Schematic, file_of_board
 
 _WITH_NVIDIA = "talos/schematic-nvidia.yaml"
 #: Each driver, and how the resources, labels of nodes and devices begin that show a need for it.
@@ -20,29 +25,70 @@ _DRIVERS = {
     "i915": ("gpu.intel.com/i915", "intel.feature.node.kubernetes.io/gpu"),
     "xe": ("gpu.intel.com/xe",),
 }
-_HEADER = """\
-# The extensions of Talos for what runs on K3s. Add your own, then upload this file to get its ID:
-#   curl --data-binary @{file} https://factory.talos.dev/schematics
-# The installer: factory.talos.dev/{platform}-installer/ID:VERSION
-# The ISO:       https://factory.talos.dev/image/ID/VERSION/{platform}-ARCHITECTURE.iso
-customization:
-  systemExtensions:
-    officialExtensions:"""
+_OF_PCS = ("amdgpu", "i915", "xe")
 
 
-def platform_of(home: Home) -> str:
-    return "nocloud" if any(machine.vm for machine in home.machines) else "metal"
+def usual_machine(home: Home) -> Machine | None:
+    """A machine with talos/schematic.yaml, whose installer is the default. None: all are boards, or can be."""
+    return next((machine for machine in home.converted if not machine.may_be_board and file_of(home, machine) == SCHEMATIC), None)
 
 
-def files(home: Home) -> Iterator[tuple[str, str]]:
-    for file, extensions in _extensions(home).items():
-        if extensions or home.converts_machines:
-            lines = "".join(f"\n      - siderolabs/{name} # for {value(reason)}" for name, reason in sorted(extensions.items()))
-            yield file, f"{_HEADER.format(file=file, platform=platform_of(home))}{lines or ' []'}\n"
+def file_of(home: Home, machine: Machine) -> str:
+    if machine.board:
+        return file_of_board(machine.board.overlay)
+    return FOR_PCS if not machine.vm and any(other.vm for other in home.converted) else SCHEMATIC
+
+
+def installer_of(home: Home, machine: Machine) -> str:
+    return _installer(_schematic(_extensions(home)[SCHEMATIC], machine.board), _platform(machine))
+
+
+def files(home: Home) -> dict[str, str]:
+    """One schematic for each kind of machine. For a Talos that exists, it only shows the extensions."""
+    extensions = _extensions(home)
+    with_iso = [machine for machine in home.converted if not machine.possible_boards]
+    texts = {file: _text(names, None, with_iso) for file, names in extensions.items() if names and (with_iso or not home.converted)}
+    for file, machines in grouped((file_of(home, machine), machine) for machine in with_iso).items():
+        texts[file] = _text(extensions[SCHEMATIC], None, machines)
+    for machine in home.converted:
+        texts |= {file_of_board(board.overlay): _text(extensions[SCHEMATIC], board, [machine]) for board in machine.possible_boards}
+    return texts
+
+
+def _platform(machine: Machine) -> str:
+    return "nocloud" if machine.vm else "metal"
+
+
+def _installer(schematic: Schematic, platform: str) -> str:
+    return f"{FACTORY}/{platform}-installer/{schematic.id}:{PROPOSED_TALOS}"
+
+
+def _schematic(extensions: Collection[str], board: Board | None) -> Schematic:
+    names = [f"siderolabs/{name}" for name in sorted(extensions) if not board or name not in _OF_PCS]
+    return Schematic(names, board.image, board.overlay) if board else Schematic(names)
+
+
+def _text(reasons: Mapping[str, str], board: Board | None, machines: Sequence[Machine]) -> str:
+    """`reasons`: by the name of the extension."""
+    schematic = _schematic(reasons, board)
+    images = set()
+    for machine in machines:
+        file = "metal-arm64.raw.xz" if board else f"{_platform(machine)}-{machine.architecture}.iso"
+        images |= {_installer(schematic, _platform(machine)), f"https://{FACTORY}/image/{schematic.id}/{PROPOSED_TALOS}/{file}"}
+    lines = ["# The extensions of Talos for what runs on K3s."]
+    if images:
+        lines += ["# Once this file is uploaded, the Image Factory has the installer and the image to start from:"]
+        lines += [f"#   {image}" for image in sorted(images)]
+        lines += ["# If you add to this file, the ID in these changes. `migrate lint` then says what to do."]
+    if board:
+        lines += ["overlay:", f"  image: {board.image}", f"  name: {board.overlay}"]
+    lines += ["customization:", "  systemExtensions:", "    officialExtensions:" + ("" if schematic.extensions else " []")]
+    lines += [f"      - {name} # for {value(reasons[name.removeprefix('siderolabs/')])}" for name in schematic.extensions]
+    return "".join(f"{line}\n" for line in lines)
 
 
 def doubts(home: Home) -> Iterator[str]:
-    if _WITH_NVIDIA in _extensions(home):
+    if _WITH_NVIDIA in files(home):
         yield f"Only machines with a GPU of NVIDIA get the installer of {_WITH_NVIDIA}. They need a patch too: docs/reference/machines.md#extensions"
 
 
@@ -50,7 +96,7 @@ def _extensions(home: Home) -> dict[str, dict[str, str]]:
     """The extensions of each file, with their reasons. With those of NVIDIA, a machine that has no such GPU would not complete its start."""
     signs = sorted(set(_signs_of_hardware(home)), reverse=True)
     common = {name: sign for name, prefixes in _DRIVERS.items() for sign in signs if sign.startswith(prefixes)}
-    if common.keys().isdisjoint(("amdgpu", "i915", "xe")) and any(sign.startswith("/dev/dri") for sign in signs):
+    if common.keys().isdisjoint(_OF_PCS) and any(sign.startswith("/dev/dri") for sign in signs):
         common |= dict.fromkeys(("amdgpu", "i915"), "/dev/dri")
     if LONGHORN in (*home.missing, home.products[1].volumes):
         common |= dict.fromkeys(("iscsi-tools", "util-linux-tools"), "Longhorn")

@@ -48,7 +48,26 @@ class InitPage(NamedTuple):
             out.append(Line(f"the plan has {count(len(result.faults), 'fault')}, for example: {result.faults[0]}", prefix="! "))
         if result.is_example:
             return [*out, Line("To simulate its clusters in this shell:"), Command(f'eval "$(migrate lab up --world {WHOLE_EXAMPLE})"')]
-        return [*out, *self._other_strategy(), self._next()]
+        return [*out, *self._upload(), *self._access(), *self._other_strategy(), self._next()]
+
+    def _upload(self) -> list[Block]:
+        if not self.result.upload:
+            return []
+        return [Line(), Line("To let the Image Factory build Talos for your machines, run once:"), Verbatim(tuple(self.result.upload), "sh"), Line()]
+
+    def _access(self) -> list[Block]:
+        unread = self.result.unread
+        if unread is None:
+            return []
+        out: list[Block] = [Line(f"{listed(unread['machines'])} could not be read: {unread['reason']}", prefix="! ")]
+        if unread["command"]:
+            out += [Line("This has to work without a question:"), Command(unread["command"], label="  ")]
+        if unread["advice"]:
+            out.append(Line(f"To give access, {unread['advice']}."))
+        if unread["settings"]:
+            example = 'hosts: {ssh: [ssh, "USER@{address}"], sudo: true}'
+            out += [Line(f"For another user than root, add to {unread['settings']}:"), Command(example, label="  ")]
+        return [*out, Line("For a plan with fewer decisions, then delete phases/, talos/ and git/, and repeat this command."), Line()]
 
     def _other_strategy(self) -> list[Block]:
         if not self.result.needs_other_strategy:

@@ -37,7 +37,10 @@ class InventoryPage(NamedTuple):
         rows = self._rows(wide=wide)
         out: list[Block] = []
         for app in self.content["apps"]:
-            out.append(Line(f"app {app['name']} ({app['method']})", prefix="✖ " if app["blockedBy"] else "✔ ", strong=True))
+            mark = "✖ " if app["blockedBy"] else "! " if app["undecided"] else "✔ "
+            out.append(Line(f"app {app['name']} ({app['method']})", prefix=mark, strong=True))
+            if app["undecided"]:
+                out.append(Line(f"not checked, and shown with the first choice for: {', '.join(app['undecided'])}", prefix="  ", indent=4))
             out += [Line(f"{blocker['check']}: {blocker['message']}", prefix="  ", indent=4) for blocker in app["blockedBy"]]
             out += [*_table(rows["app", app["name"]]), Line()]
         for assignment, title in _SECTIONS.items():
@@ -84,7 +87,10 @@ class InventoryPage(NamedTuple):
         if open_ := Counter(found["role"] for found in objects if found["assignment"] == "unassigned" and "role" in found):
             what = ", ".join(count(open_[role], role) for role in _ROLES if open_[role])
             yield Line(f"Unassigned: {what}. K3s cannot end until the plan names each in `select` of an app or in `leave-behind`.", prefix="! ")
-        yield Command("migrate preflight", "runs all checks; changes nothing")
+        if undecided := self.content["undecided"]:
+            yield Command("migrate lint", f"lists {count(len(undecided), 'value')} for you to decide")
+        else:
+            yield Command("migrate preflight", "runs all checks; changes nothing")
 
 
 def _table(rows: list[Row]) -> list[Block]:

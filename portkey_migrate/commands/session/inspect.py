@@ -11,30 +11,31 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
 from portkey_migrate.apps.assignment.assignment import assign
 from portkey_migrate.apps.assignment.objects import read_objects
 from portkey_migrate.apps.local_time.mounts import zone_volumes
 from portkey_migrate.apps.platform.carried import carried_settings
-from portkey_migrate.commands.inspection import example, installs
+from portkey_migrate.commands.inspection import example, installs, retirement, schematics
 from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import app_entry, files
 from portkey_migrate.commands.inspection.folders import refusals
-from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings
+from portkey_migrate.commands.inspection.home import Home, changes, summary, warnings, work_for_the_owner
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.phases import TALOS_RUNS
 from portkey_migrate.commands.inspection.simulation import simulation
 from portkey_migrate.commands.session import git_files
 from portkey_migrate.commands.session.connections import Connections, environment
+from portkey_migrate.commands.session.inspect_machines import Unread, read_vms, unread_machines, with_facts
 from portkey_migrate.commands.session.other_migrations import other_migration_in, refuse
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import Blocked, JournalUnusable, Locked, PlanInvalid, Usage, WrongCluster
-from portkey_migrate.core.model import API_VERSION, Cluster, Plan, Ref, value_at
+from portkey_migrate.core.model import API_VERSION, Cluster, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.plan import document
@@ -46,14 +47,11 @@ from portkey_migrate.core.time_zones import is_utc
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
 from portkey_migrate.systems.kube.time_zone import read_time_zone
-
-if TYPE_CHECKING:
-    from portkey_migrate.systems.proxmox.api import Proxmox
+from portkey_migrate.systems.talos.schematics import upload_lines
 
 #: What `migrate init` has read, without secrets.
 SEEN = "seen.json"
 SIMULATION = "home.yaml"  # the same for `migrate rehearse`
-_DEVICES = re.compile(r"(?:usb|hostpci)\d+")
 _CHARTS = [f"{'*/' * depth}Chart.yaml" for depth in range(4)]  # a deeper search would read the whole checkout
 
 
@@ -75,6 +73,8 @@ class Result(NamedTuple):
     not_simulated: Sequence[str] = ()  # what `migrate rehearse` leaves out, with reasons
     seconds: float | None = None  # the soaks of the plan that was written
     needs_other_strategy: bool = False  # the plan is rolling, but the home has one machine or the operator has asked for an evening
+    upload: Sequence[str] = ()  # the lines of the command that gives the schematics to the Image Factory
+    unread: Unread | None = None  # machines that would have answered some of the decisions
 
 
 _NOT_FOR_GIT = "# The journal with its key, and credentials that may be copied here.\n/state/\n/k3s.yaml\n/secrets.yaml\nkubeconfig*\ntalosconfig*\n"
@@ -88,14 +88,18 @@ def init(
     *,
     repo: str = "",
     all_at_once: bool = False,
+    retired: Sequence[str] = (),
+    overlays: Mapping[str, str] = {},
     other_migration: Callable[[Locked], None] = refuse,
+    progress: Callable[[str], None] = lambda _: None,
 ) -> Result:
     """Writes a plan into `folder`, or compares the clusters with what was there when the plan was written."""
+    command = [*_same_command(options, name, repo), *(f"--board={node}={overlay}" for node, overlay in overlays.items())]
     name = name or _name_for(folder)
     if not re.fullmatch(NAME, name):
         raise Usage(f"{name!a} cannot be the name of a plan", why="use lower-case letters, digits and dashes", hint="migrate init --name my-home")
     connections = _connect(name, folder, options)
-    home = replace(_read(name, connections), all_at_once=all_at_once)
+    home = replace(_read(name, connections), all_at_once=all_at_once, retired=[*dict.fromkeys(retired)], overlays=overlays)
     nodes = home.source.all("Node")
     version = next((str(value_at(one, "status.nodeInfo.kubeletVersion")) for one in nodes), "")
     if "+k3s" not in version:
@@ -112,14 +116,31 @@ def init(
     if repo:
         home = replace(home, charts=_charts(repo), values_in_git=cache(partial(values_in_file, repo)), files_in_git=cache(partial(_texts, repo)))
     if any((folder / "phases").glob("[!.]*.y*ml")):
+        if retired or overlays:
+            why = "`migrate init` changes none. If nothing has moved yet, delete phases/, talos/ and git/, and repeat the command"
+            raise Usage("--retire and --board are for a new plan, and this folder has one", why=why, hint="migrate status")
         connections.settings.remember(contexts, repo)
         return _compare(home, folder, state, seen)
+    retirement.check_named_machines(home, command)
+    home = with_facts(home, connections, progress)
+    retirement.refuse_boards_without_overlay(home, command)
     written, kept = _write(folder, files(home))
     not_simulated = _save(state, home, summary(home))
     remembered = connections.settings.path if connections.settings.remember(contexts, repo) else ""
     undecided, faults = _faults(folder)
     result = Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
-    return result._replace(seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves), needs_other_strategy=_lacks_a_machine(home))
+    return result._replace(
+        seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves),
+        needs_other_strategy=_lacks_a_machine(home),
+        upload=upload_lines([*schematics.files(home)] if home.converted else []),
+        unread=unread_machines(home, connections.settings),
+    )
+
+
+def _same_command(options: Options, name: str, repo: str) -> list[str]:
+    """`migrate init` with the options that select the home, for a remedy. The settings have them only once a plan is written."""
+    given = {"kubeconfig": options.kubeconfig, "source-context": options.source_context, "target-context": options.target_context}
+    return ["migrate", "init", *(f"--{option}={text}" for option, text in (given | {"name": name, "repo": repo}).items() if text)]
 
 
 def write_example(folder: Path, *, all_at_once: bool = False) -> Result:
@@ -166,7 +187,7 @@ def _read(name: str, connections: Connections) -> Home:
     source = Contents.of(read_objects(connections.kube("source")))
     target = Contents.of(read_objects(connections.kube("target"))) if connections.settings.names_target else None
     names = {str(one["metadata"]["name"]) for one in source.all("Node")}
-    vms = _vms(connections, names) if connections.settings.values.get("proxmox") else {}
+    vms = read_vms(connections, names) if connections.settings.values.get("proxmox") else {}
     api = connections.kube("source").addresses()
 
     @cache
@@ -208,21 +229,11 @@ def _warnings(home: Home) -> list[str]:
     found = [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
     if _lacks_a_machine(home):
         found.append("This plan needs a second machine for Talos. `migrate init --strategy all-at-once` converts your only one in an evening.")
-    return found
+    return [*work_for_the_owner(home), *found]
 
 
 def _lacks_a_machine(home: Home) -> bool:
     return home.target is None and not home.converts_machines
-
-
-def _vms(connections: Connections, names: set[str]) -> dict[str, Any]:
-    """The VMs of the machines by name: {id, host, config}, with the devices in `config`."""
-    proxmox, out = cast("Proxmox", connections.system("proxmox")), dict[str, Any]()
-    for id_, vm in proxmox.vms().items():
-        if vm["name"] in names:
-            config = value_at(proxmox.read(Ref("proxmox", "VMConfig", "", id_)).object or {}, "config") or {}
-            out[vm["name"]] = {"id": int(id_), "host": vm["node"], "config": {key: one for key, one in config.items() if _DEVICES.fullmatch(key)}}
-    return out
 
 
 def _charts(repo: str) -> dict[str, str]:

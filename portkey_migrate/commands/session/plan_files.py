@@ -40,6 +40,10 @@ def load_plan(folder: Path) -> Plan:
     return loader.load(folder, names())
 
 
+def load_draft(folder: Path) -> tuple[Plan, list[str]]:
+    return loader.load_draft(folder, names())
+
+
 # ---- recorded plans ----
 
 _FOLDER = "plans"

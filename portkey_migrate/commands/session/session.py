@@ -386,12 +386,18 @@ def open(folder: Path, state: Path, options: Options, say: EventHandler, *, roll
 
 @contextmanager
 def view(
-    folder: Path, state: Path, options: Options, other_migration: Callable[[Locked], None] = other_migrations.refuse, *, finishes: bool = False
+    folder: Path,
+    state: Path,
+    options: Options,
+    other_migration: Callable[[Locked], None] = other_migrations.refuse,
+    *,
+    finishes: bool = False,
+    draft: Plan | None = None,
 ) -> Iterator[Viewer]:
     """Reads without the lock and the Leases, and changes no cluster. `other_migration` gets the error if the clusters know another journal."""
     from portkey_migrate.journal.queries import ReadOnlyJournal
 
-    plan = load_plan(folder)
+    plan = draft or load_plan(folder)
     connections = environment(options, plan)
     seal.refuse_untrusted(state, connections.name)  # names from the journal are used in calls to the clusters and in commands on the Ceph host
     journal: Any = PlannedJournal(plan, ReadOnlyJournal(state))

@@ -64,8 +64,11 @@ _SCALARS: Mapping[str, Callable[[str], Any]] = {
 }
 
 
+@dataclass
 class Undecided:
     """Replaces a value that the operator has not decided yet, which is already reported as a fault."""
+
+    choices: Any  # a list of possible values, or a text that describes the value
 
 
 @dataclass
@@ -145,8 +148,9 @@ class Document:
 
     def _mapping(self, node: Any, loc: tuple[str | int, ...]) -> dict[str, Any] | Undecided:
         if [key.value for key, _ in node.value] == [DECIDE]:
-            self._add_fault(node, loc, _question(self.convert(node.value[0][1], loc)), is_undecided=True)
-            return Undecided()
+            choices = self.convert(node.value[0][1], loc)
+            self._add_fault(node, loc, _question(choices), is_undecided=True)
+            return Undecided(choices)
         made: dict[str, Any] = {}
         for key_node, value_node in node.value:
             key = key_node.value

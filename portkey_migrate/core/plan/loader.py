@@ -34,10 +34,11 @@ from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.plan import DatabaseSettings
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, COPY_SETTINGS, MOVE, ROLLING, Commands
-from portkey_migrate.core.model.ways import VolumeSettings
+from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings
 from portkey_migrate.core.plan import commands, document, home, rules
 from portkey_migrate.core.plan import names as plan_names
 from portkey_migrate.core.plan.document import KEY, Document, Loc
+from portkey_migrate.core.plan.drafts import with_stand_ins
 from portkey_migrate.core.plan.entries import (  # fmt: skip
     MESSAGE_KINDS,
     PRODUCTS,
@@ -62,6 +63,8 @@ from portkey_migrate.core.text import count
 
 #: How many apps stop and start side by side if all of them are down in any case.
 _TOGETHER = 8
+#: In place of a method: the one that the ways in `volumes` need.
+BY_VOLUMES = "by-volumes"
 #: Keys that define a task of the operator.
 _TASK_KEYS = ("ask", "run", "done", "timeout", "undo", "overrides", "copies")
 
@@ -88,11 +91,24 @@ def load(folder: Path, names: Names) -> Plan:
     return plan
 
 
+def load_draft(folder: Path, names: Names) -> tuple[Plan, list[str]]:
+    """The plan with stand-ins for its open decisions, and the paths of those, such as `target.vip`. It must never drive a move."""
+    try:
+        return load(folder, names), []
+    except PlanInvalid:
+        loader = _Loader(folder.absolute(), names, is_draft=True)
+        if (plan := loader.load()) is None:
+            raise
+        return plan, loader.undecided
+
+
 class _Loader:
     """Loads one plan, and collects its faults on the way."""
 
-    def __init__(self, folder: Path, names: Names) -> None:
+    def __init__(self, folder: Path, names: Names, *, is_draft: bool = False) -> None:
         self.folder, self.names = folder, names
+        self.is_draft = is_draft
+        self.undecided: list[str] = []  # of a draft
         self.faults: list[Fault] = []
         self.hash = hashlib.sha256()
         self.tasks: dict[str, Task] = {}
@@ -191,6 +207,9 @@ class _Loader:
         self.hash.update(f"{path.name}\0{len(data)}\0".encode())
         self.hash.update(data)
         made = document.read(file, data)
+        if self.is_draft and made.faults and all(fault.is_undecided for fault in made.faults):
+            self.undecided += [fault.path for fault in made.faults]
+            return replace(made, value=with_stand_ins(made.value))
         self.faults += made.faults
         return made
 
@@ -225,7 +244,8 @@ class _Loader:
 
     def _app(self, name: str, entry: AppEntry, defaults: Defaults, doc: Document, order: Order) -> App:
         loc = ("apps", name)
-        self._check_choice("method", entry.method, sorted(self.names.methods), doc, (*loc, "method"))
+        method = _method(entry)
+        self._check_choice("method", method, sorted(self.names.methods), doc, (*loc, "method"))
         strategy, needs = self.strategy, entry.needs
         if strategy is not None:  # apps start on Talos in the order of the plan, after all of them were stopped
             needs = {subject: state for subject, state in needs.items() if not subject.startswith("app/")}
@@ -234,7 +254,7 @@ class _Loader:
             self.faults.append(doc.fault((*loc, "members"), "lists a member twice", repr(next(m for m in members if members.count(m) > 1))))
         return App(
             name=name,
-            method=entry.method,
+            method=method,
             strategy=ALL_AT_ONCE if strategy else ROLLING,
             members=members,
             outage=strategy.outage if strategy else defaults.outage if entry.outage is None else entry.outage,
@@ -416,6 +436,13 @@ def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) ->
         accept_waiting=tuple(entry.accept_waiting),
         restart_any_time=tuple(entry.restart_any_time),
     )
+
+
+def _method(entry: AppEntry) -> str:
+    if entry.method != BY_VOLUMES:
+        return entry.method
+    ways = {volume.way or COPY for volume in entry.volumes.values()}
+    return "handover" if DISK in ways and COPY not in ways else "copy"
 
 
 def _database(entry: DatabaseEntry) -> DatabaseSettings:

@@ -180,6 +180,11 @@ def _fixed_output(_: Simulation, __: Machine, disk: Disk, fields: Fields) -> Res
     return done({"timedatectl": "NTPSynchronized=yes\npool 2.fedora.pool.ntp.org iburst\n", **disk.content}.get(fields["what"], ""))
 
 
+@command(r"grep -shE '\^nameserver' .+ \|\| true")
+def _name_servers(_: Simulation, machine: Machine, __: Disk, ___: Fields) -> Result:
+    return done(f"nameserver {machine.address.rpartition('.')[0]}.1\n")
+
+
 @command(rf"grep -sH '' {_CONFIG_FILE} {_CONFIG_FILE}\.d/\* \|\| true")
 def _configuration(_: Simulation, __: Machine, disk: Disk, ___: Fields) -> Result:
     return done("".join(f"{_CONFIG_FILE}:{key}: {json.dumps(value)}\n" for key, value in disk.content["config"].items()))

@@ -7,7 +7,7 @@ that stops all apps runs them for every machine of the plan.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import wraps
+from functools import partial, wraps
 from ipaddress import ip_address
 from typing import ClassVar
 from urllib.parse import urlsplit
@@ -24,6 +24,7 @@ from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line, shell_word
 from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.k3s.processor import read_processor
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.proxmox import proxmox_of
 
@@ -174,13 +175,6 @@ class CopyK3sEtcdSnapshot(K3sEtcdSnapshot):
 # ---- checks ----
 
 _TIMEOUT = 30.0  # seconds
-#: Prints `bios`, or `uefi` and the value of SecureBoot (facts/k3s#firmware).
-_FIRMWARE = "if [ -d /sys/firmware/efi ]; then echo uefi $(od -An -tu1 -j4 /sys/firmware/efi/efivars/SecureBoot-* 2>/dev/null); else echo bios; fi"
-#: Prints three lines: the architecture, `sse4_2` if the processor has it, and the model of a board.
-_BOARD = (
-    "uname -m; echo $(grep -owm1 sse4_2 /proc/cpuinfo); "
-    r"echo $(grep -ash . /sys/firmware/devicetree/base/model | tr -d '\0'; grep -sh Raspberry /sys/class/dmi/id/product_name)"
-)
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -275,16 +269,15 @@ def machine_firmware_fits(context: Context, node: Node) -> CheckResult:
     """The processor and the firmware of the machine start the Talos ISO or the image of its `board`, and K3s again after a rollback."""
     if (machine := machine_of(context, node.name)).endswith("@"):
         return block(f"K3s has no node {node.name}", "correct `nodes` in phases/migration.yaml", cluster="source")
-    printed = hosts_of(context).output(machine, f"{_FIRMWARE}; {_BOARD}")
-    started, processor, sse4, board, *_ = f"{printed}\n\n\n\n".splitlines()
-    firmware, *secure_boot = started.split() or [""]
-    if firmware not in ("bios", "uefi") or not processor:
+    processor = read_processor(partial(hosts_of(context).output, machine))
+    if processor is None:
         return unknown(f"the firmware of {node.name} cannot be read", Fix(to_copy="migrate doctor"), cluster="source")
-    if needs_overlay(processor, board, firmware):
-        return boards.compare_model(node, board)
-    refusal = _refusal_of_processor(node, processor, has_sse4=bool(sse4))
-    refusal = refusal or _refusal_of_firmware(context, node, firmware, has_secure_boot=secure_boot == ["1"])
-    return refusal or ok(f"{node.name} is {_ARCHITECTURES[processor]}, and starts with {firmware.upper()}", cluster="source", value=firmware)
+    firmware = processor.firmware
+    if needs_overlay(processor.name, processor.model, firmware):
+        return boards.compare_model(node, processor.model)
+    refusal = _refusal_of_processor(node, processor.name, has_sse4=processor.has_sse4)
+    refusal = refusal or _refusal_of_firmware(context, node, firmware, has_secure_boot=processor.has_secure_boot)
+    return refusal or ok(f"{node.name} is {_ARCHITECTURES[processor.name]}, and starts with {firmware.upper()}", cluster="source", value=firmware)
 
 
 def _refusal_of_firmware(context: Context, node: Node, firmware: str, *, has_secure_boot: bool) -> CheckResult | None:

@@ -94,7 +94,13 @@ def compare_model(node: Node, model: str) -> CheckResult:
         why = f"{node.name} is a {named}, which needs Talos with the overlay {board.overlay} on a new card"
         return block(why, Fix(f"set for {node.name} in phases/migration.yaml", f"board: {board.overlay}"), cluster="source")
     if not node.board:
-        fix = f"retire it, or set its `board` if Talos knows it by another name: {_PAGE}"
+        fix = [
+            Fix(
+                "to retire it before anything has moved, delete phases/, talos/ and git/, and run",
+                shell_line(["migrate", "init", "--retire", node.name]),
+            ),
+            Fix(f"or set its `board` if Talos knows it by another name: {_PAGE}"),
+        ]
         return block(f"Talos has no overlay for {node.name} ({named})", fix, cluster="source")
     if board is None:
         return warn(f"{node.name} ({named}) starts Talos only if it is a {BOARDS[node.board].title}, as the plan says", cluster="source")

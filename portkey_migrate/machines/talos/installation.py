@@ -37,6 +37,7 @@ from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.configuration import Installer, installer_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
 from portkey_migrate.systems.talos.private_folder import private_copy_command
+from portkey_migrate.systems.talos.schematics import upload_of
 
 _CASES = "test_talos_installation.py"
 NAME_A_TIME_SERVER = file_lines(
@@ -291,9 +292,10 @@ def _look_for(installer: Installer, context: Context) -> CheckResult:
     if exists:
         return ok(f"{image.host} has the installer", **values)
     missing = f"{image.host} does not have the installer {installer.image}"
+    remedy = Fix("upload its schematic from the folder of the plan", upload) if (upload := upload_of(context.plan, installer.image)) else fix
     if installer.has_own_access:
-        return warn(f"{missing}, unless the machine finds it with its own mirror or credentials", fix, **values)
-    return block(missing, fix, **values)
+        return warn(f"{missing}, unless the machine finds it with its own mirror or credentials", remedy, **values)
+    return block(missing, remedy, **values)
 
 
 # ---- registries ----

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from ipaddress import ip_interface
+from ipaddress import IPv4Address, ip_interface
 from pathlib import PurePosixPath
 from shlex import quote
 from typing import Any
@@ -16,8 +16,8 @@ from typing import Any
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model.hardware import Disk, Hardware, Link, Route
-from portkey_migrate.systems.k3s.hosts import hosts_of
-from portkey_migrate.systems.k3s.k3s_service import K3sService
+from portkey_migrate.systems.k3s.hosts import Hosts, hosts_of
+from portkey_migrate.systems.k3s.k3s_service import K3sService, Read
 
 # ---- time servers ----
 # They come from timesyncd, chrony, ntpd and the leases of DHCP (facts/k3s#time-servers).
@@ -64,6 +64,28 @@ def _search_domains(context: Context, machine: str) -> tuple[str, ...]:
     return tuple(domain for domain in domains if domain in of_pods)
 
 
+# ---- name servers ----
+
+#: The later files have the servers behind Tailscale and systemd-resolved, which put themselves into the first one.
+_RESOLVER_FILES = "/etc/resolv.conf /etc/resolv.pre-tailscale-backup.conf /run/systemd/resolve/resolv.conf"
+_FORWARDERS = ("127.0.0.53", "100.100.100.100")
+
+
+def read_name_servers(read: Read) -> tuple[str, ...]:
+    """The IPv4 name servers of a machine, in the order in which it asks them."""
+    text = read(f"grep -shE '^nameserver' {_RESOLVER_FILES} || true")
+    return tuple(server for server in ipv4_addresses(re.findall(r"(?m)^nameserver[ \t]+([^\s#;]+)", text)) if server not in _FORWARDERS)
+
+
+def ipv4_addresses(words: Iterable[str]) -> list[str]:
+    """The words that are such addresses, each once."""
+    found = []
+    for word in dict.fromkeys(words):
+        with suppress(ValueError):
+            found.append(str(IPv4Address(word)))
+    return found
+
+
 # ---- the whole machine ----
 
 Object = Mapping[str, Any]
@@ -90,16 +112,21 @@ _OF_CLUSTER = ("flannel", "cilium", "wireguard.cali", "wg-v6.cali")
 
 def read(context: Context, machine: str) -> Hardware:
     """`machine`: as `systems/k3s/hosts.py` names it. Raises `Unreachable` if it does not answer, or with something else than expected."""
-    text = hosts_of(context).output(machine, LINE)
+    found = read_devices(hosts_of(context), machine)
+    disks = tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks)
+    servers, is_synchronized = parse_time_servers(hosts_of(context).output(machine, TIME_LINE))
+    return Hardware(disks, found.links, time_servers=servers, is_synchronized=is_synchronized, search_domains=_search_domains(context, machine))
+
+
+def read_devices(hosts: Hosts, machine: str) -> Hardware:
+    """The part of `read` with the disks and the links."""
+    text = hosts.output(machine, LINE)
     try:
         found = parse(text)
     except (ValueError, KeyError, TypeError) as error:
         raise Unreachable(f"the disks and the network of {machine.partition('@')[0]} cannot be read", why=f"lsblk, findmnt or ip: {error}") from None
-    disks = tuple(replace(disk, has_k3s=disk.has_k3s or _has_data_dir(context, machine, disk)) for disk in found.disks)
-    servers, is_synchronized = parse_time_servers(hosts_of(context).output(machine, TIME_LINE))
-    wireless = {PurePosixPath(path).parent.name for path in hosts_of(context).output(machine, _WIFI_LINE).splitlines()}
-    links = tuple(replace(link, kind=WIFI) if link.name in wireless else link for link in found.links)
-    return Hardware(disks, links, time_servers=servers, is_synchronized=is_synchronized, search_domains=_search_domains(context, machine))
+    wireless = {PurePosixPath(path).parent.name for path in hosts.output(machine, _WIFI_LINE).splitlines()}
+    return replace(found, links=tuple(replace(link, kind=WIFI) if link.name in wireless else link for link in found.links))
 
 
 def _service(context: Context, machine: str) -> K3sService | None:

@@ -30,10 +30,10 @@ def test_parts_that_read_one_config_map_are_one_app(planned):
     assert (len(app.workloads), app.calls) == (4, ())
 
 
-def test_pinned_app_is_asked_for_a_node_and_not_for_a_device():
+def test_pinned_app_is_asked_for_neither_a_device_nor_a_node_that_does_not_exist():
     written = files(home_with_objects(planning_case("pinned-to-the-only-machine")))
     assert "while-stopped" not in written["phases/apps.yaml"]
-    assert 'box: { decide: "the name of a node of Talos" }' in written["phases/migration.yaml"]
+    assert "node-names" not in written["phases/migration.yaml"]
 
 
 @pytest.mark.parametrize(

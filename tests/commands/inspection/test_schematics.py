@@ -7,6 +7,7 @@ from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.systems.talos.schematics import id_of
 from tests.support.manifests import manifest, workload
 
 LONGHORN = workload("DaemonSet/longhorn-system/longhorn-manager", image="longhornio/longhorn-manager:v1.10.2")
@@ -51,7 +52,7 @@ def extensions(text):
 def test_schematic_has_what_the_cluster_needs(objects, names):
     plan = written(*objects)
     assert extensions(plan["talos/schematic.yaml"]) == [f"siderolabs/{name}" for name in names.split()]
-    assert "talos/schematic.yaml" in yaml.safe_load(plan["phases/migration.yaml"])["target"]["machines"]["installer"]["decide"]
+    assert id_of(yaml.safe_load(plan["talos/schematic.yaml"])) in yaml.safe_load(plan["phases/migration.yaml"])["target"]["machines"]["installer"]
     assert "talos/schematic-nvidia.yaml" not in plan
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.lab.worlds import catalog as worlds
-from tests.support.homes import ANSWERS, answer, load
+from tests.support.homes import answer, load
 from tests.support.lab_operator import lab_operator
 
 pytestmark = [pytest.mark.world("fork", "subprocess", "sleep"), pytest.mark.timeout(3600)]  # 29 apps on a busy computer pass the usual limit
@@ -20,9 +20,9 @@ def plan(world, strategy, tmp_path):
         result = operator.run_command("init", "--strategy", strategy)
         assert result.code == 0, result
     answer(folder)
-    if world == "solo":  # the answers are for the network and a machine of portkey
+    if world == "solo":  # the answers are for the network of portkey
         settings = folder / "phases" / "migration.yaml"
-        settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1.").replace(ANSWERS["MAC address"], "bc:24:11:6b:5f:35"))
+        settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1."))
     return folder
 
 
@@ -50,6 +50,17 @@ def test_rehearsal_says_once_why_a_command_has_failed(plan, world, tmp_path):
     phase.write_text(phase.read_text().replace("your Ceph cluster", "any kind"))
     (reason,) = rehearse("all", home=plan, world=world, folder=tmp_path / "run")["reasons"]
     assert "the default StorageClass has created no volume" in reason
+
+
+def test_plan_with_a_retired_machine_reaches_its_end(tmp_path):
+    folder = tmp_path / "home"
+    folder.mkdir()
+    with lab_operator(tmp_path, "portkey-start", folder) as operator:
+        assert operator.run_command("init", "--retire", "metal2").code == 0
+    answer(folder)
+    document = rehearse("all", home=folder, world="portkey-start", folder=tmp_path / "run")
+    assert_all_has_moved(document)
+    assert [node["state"] for node in document["nodes"]] == ["joined", "joined"]
 
 
 def failed_previews(operator):

@@ -54,9 +54,7 @@ def test_app_is_refused_if_flux_would_set_the_name_back(pinned):
     assert (result.verdict, "in Git, remove the selector" in result.fix) == ("block", True)
 
 
-@pytest.mark.parametrize(
-    ("nodes", "written"), [((), "{ decide: "), (["loft"], "loft"), (["loft", "shed"], "{ decide: [loft, shed] }"), (["box"], "")]
-)
+@pytest.mark.parametrize(("nodes", "written"), [((), ""), (["loft"], "loft"), (["loft", "shed"], "{ decide: [loft, shed] }"), (["box"], "")])
 def test_init_names_the_node_for_an_app_that_is_pinned_to_the_only_machine(nodes, written):
     talos = Contents.of(ClusterObjects.from_manifests(found for name in nodes for found in Machine(name).manifests())) if nodes else None
     source = Contents.of(ClusterObjects.from_manifests([*BOX.manifests(), *TODO.manifests()]))
@@ -65,7 +63,7 @@ def test_init_names_the_node_for_an_app_that_is_pinned_to_the_only_machine(nodes
 
 def test_init_offers_another_machine_to_an_app_that_names_the_one_with_its_data(tmp_path):
     planned = Planned(tmp_path, BOX, Machine("shed"), TODO)
-    assert "box: { decide: [shed, box] }" in planned.written
+    assert "box: shed" in planned.written
     assert planned.proof().verdict == "ok"
     planned.plan.node_names["box"] = "box"
     assert planned.proof().verdict == "block"

@@ -9,9 +9,17 @@ import click
 from portkey_migrate.commands.cli import options, paths, plan_duration, printing, run_command
 from portkey_migrate.commands.report.init import InitPage
 from portkey_migrate.core.errors import PlanInvalid
+from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 
 STRATEGIES = ROLLING, ALL_AT_ONCE
+
+
+def _overlays(_context: click.Context, _option: click.Parameter, given: tuple[str, ...]) -> dict[str, str]:
+    overlays = dict(text.partition("=")[::2] for text in given)
+    if not BOARDS.keys() >= {*overlays.values()}:
+        raise click.BadParameter(f"write NODE=OVERLAY, with one of: {', '.join(BOARDS)}")
+    return overlays
 
 
 @click.command("init", cls=run_command.Verb, busy="Reading the cluster")
@@ -31,13 +39,18 @@ STRATEGIES = ROLLING, ALL_AT_ONCE
     help="`rolling` moves apps and machines one by one. `all-at-once` stops everything and converts all machines in one evening.",
 )
 @click.option("--repo", metavar="PATH", default="", help="Your Git checkout, for the charts and values in it. It is added to your settings.")
+@click.option("--retire", metavar="NODE", multiple=True, help="A machine that gets no Talos, and is switched off at the end. Can be repeated.")
+@click.option("--board", metavar="NODE=OVERLAY", multiple=True, callback=_overlays, help="Talos' overlay for a board that is not recognized.")
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(name: str, example: str | None, strategy: str, repo: str, shared: run_command.SharedOptions) -> None:
+def command(
+    name: str, example: str | None, strategy: str, repo: str, *, retire: tuple[str, ...], board: dict[str, str], shared: run_command.SharedOptions
+) -> None:
     """Reads your clusters and writes a plan for you to review.
 
-    It changes nothing in a cluster, and never a plan that exists: run again, it shows what has changed in the clusters since.
+    It also reads the machines, if ssh reaches them. It changes nothing there or in a cluster, and never a plan that exists:
+    run again, it shows what has changed in the clusters since.
     """
     from portkey_migrate.commands.session import inspect
 
@@ -47,7 +60,16 @@ def command(name: str, example: str | None, strategy: str, repo: str, shared: ru
         inspect.write_example(folder, all_at_once=ALL_AT_ONCE in (example, strategy))
         if example
         else inspect.init(
-            folder, state, shared.options(), name, repo=repo, all_at_once=strategy == ALL_AT_ONCE, other_migration=run_command.warn_of_other_migration
+            folder,
+            state,
+            shared.options(),
+            name,
+            repo=repo,
+            all_at_once=strategy == ALL_AT_ONCE,
+            retired=retire,
+            overlays=board,
+            other_migration=run_command.warn_of_other_migration,
+            progress=printing.busy_with,
         )
     )
     with suppress(PlanInvalid):  # it can have values that the operator has to decide

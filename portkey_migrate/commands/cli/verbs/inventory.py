@@ -16,11 +16,13 @@ def command(shared: run_command.SharedOptions) -> None:
     """Shows where each object of K3s belongs, and what blocks each app.
 
     An object belongs to an app, is shared, is part of the platform, is left behind, or is unassigned. The command reads K3s and the plan, and works
-    before Talos exists. It sends no request to an app, and exits with 0 also if an app is blocked.
+    before Talos exists and while decisions are open. It sends no request to an app, and exits with 0 also if an app is blocked.
     """
     from portkey_migrate.commands.inspection.overview import overview
+    from portkey_migrate.commands.session.plan_files import load_draft
 
-    with shared.view(needs_journal=False) as viewer:
-        content = overview(viewer.assignment(), viewer.plan, viewer.blockers())
+    plan, undecided = load_draft(shared.plan_folder)
+    with shared.view(needs_journal=False, draft=plan) as viewer:
+        content = overview(viewer.assignment(), viewer.plan, viewer.blockers(), undecided)
     run_command.warn_unverified(shared.state_folder)
     printing.result(InventoryPage(content), shared.output)

@@ -24,11 +24,13 @@ ONLY_WARNINGS = 4
 def command(strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
     """Checks the plan in phases/ and lists faults and warnings as file:line:column. It connects to no cluster."""
     from portkey_migrate.core.plan import rules
+    from portkey_migrate.systems.talos.schematics import edited_schematics
 
     run_command.warn_unverified(shared.state_folder)
     plan = shared.plan()
     plan_duration.save(plan)
     warnings = [*rules.lint(plan), *_changed_methods(plan, shared)]
+    warnings += [f"{file}:1: installers-follow-schematics: {message}" for file, message in edited_schematics(plan)]
     without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
     printing.result(
         Faults(plan.name, len(plan.subjects()), warnings, without_commands, products(plan.platforms), _untried_versions(plan)), shared.output

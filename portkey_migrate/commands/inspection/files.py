@@ -12,7 +12,7 @@ from portkey_migrate.apps.nodes.machine_data import CLAIMS
 from portkey_migrate.apps.nodes.placement import quantity
 from portkey_migrate.apps.objects.choice import proposed_kinds
 from portkey_migrate.apps.platform.carried import carried_settings
-from portkey_migrate.commands.inspection import gitops, installs, schematics
+from portkey_migrate.commands.inspection import cilium, gitops, installs, schematics
 from portkey_migrate.commands.inspection.addresses import AT_NODES, pools_for_cilium, serves_at_nodes
 from portkey_migrate.commands.inspection.apps import FoundApp
 from portkey_migrate.commands.inspection.connection_wait import connection_wait_lines
@@ -309,7 +309,9 @@ def _manifests(home: Home) -> Iterator[tuple[str, str]]:
         announce = {"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": place, "spec": {"ipAddressPools": ["home"]}}
         yield "talos/addresses.yaml", _documents("Addresses for Services on Talos. Nothing else in your network may use them.", [pool, announce])
     if home.converts_machines:
-        values = (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8")
+        values = (example_folder() / "talos" / "cilium.yaml").read_text(encoding="utf-8") + cilium.values_of_the_home(home)
+        if gateways := cilium.gateway_documents(home):
+            yield cilium.GATEWAYS_FILE, _documents("The Gateways of K3s, without the addresses that they ask for there.", gateways)
         if serves_at_nodes(home):
             yield "talos/cilium.yaml", values + AT_NODES
             return

@@ -11,6 +11,7 @@ from typing import Any
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
 from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of
 from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.nodes.architectures import BuildReader
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.apps.storage.ways import Ways
@@ -58,6 +59,7 @@ class Home:
     facts: Mapping[str, MachineFacts] = field(default_factory=dict)  # by the name of the machine
     retired: Sequence[str] = ()  # machines that get no Talos
     overlays: Mapping[str, str] = field(default_factory=dict)  # of the boards that the owner has named
+    build_reader: BuildReader | None = None  # None: no registry is asked
 
     def with_facts(self, facts: Mapping[str, MachineFacts]) -> Home:
         """A copy that keeps what was computed about the apps, which takes seconds for a large cluster."""
@@ -104,7 +106,8 @@ class Home:
     @cached_property
     def order(self) -> Order:
         machines = {machine.name: machine.vm for machine in self.converted}
-        search = search_for(self.assignment, [app for app in self.apps if app.workloads], self.proposals, machines)
+        builds = self.build_reader.read(self.assignment, self.assignment.index.workloads, ()) if machines and self.build_reader else {}
+        search = search_for(self.assignment, [app for app in self.apps if app.workloads], self.proposals, machines, builds)
         if machines:
             return at_once(search) if self.all_at_once else with_other_names(search)
         there = [node["metadata"]["name"] for node in self.on_talos.all("Node")]

@@ -17,6 +17,7 @@ from zoneinfo import ZoneInfo
 from portkey_migrate.apps.assignment.assignment import assign
 from portkey_migrate.apps.assignment.objects import read_objects
 from portkey_migrate.apps.local_time.mounts import zone_volumes
+from portkey_migrate.apps.nodes.architectures import BuildReader
 from portkey_migrate.apps.platform.carried import carried_settings
 from portkey_migrate.commands.inspection import example, installs, retirement, schematics
 from portkey_migrate.commands.inspection.commits import needed_commits
@@ -198,7 +199,17 @@ def _read(name: str, connections: Connections) -> Home:
 
     addresses = (api["host"], *api["addresses"])
     zone = read_time_zone(connections.kube("source"), connections.ports.clock.now())
-    return Home(name, _timezone(), source, target, vms, api_addresses=addresses, values_on_k3s=values_on_k3s, zone_of_k3s=zone)
+    return Home(
+        name,
+        _timezone(),
+        source,
+        target,
+        vms,
+        api_addresses=addresses,
+        values_on_k3s=values_on_k3s,
+        zone_of_k3s=zone,
+        build_reader=BuildReader(connections.ports),
+    )
 
 
 def _checkout(given: str, connections: Connections) -> str:

@@ -15,7 +15,6 @@ from tests.e2e.site.waiting import wait_for
 from tests.homes.conftest import CASES
 from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of
 from tests.support.loaded_home import LoadedHome, fresh_talos
-from tests.support.manifests import manifest
 
 FIRST = ("CustomResourceDefinition", "Namespace")
 
@@ -30,7 +29,7 @@ class ApiServer(Cluster):
         for found in sorted(loaded.objects.values(), key=lambda found: found["kind"] not in FIRST):
             self._create(json.loads(json.dumps(found)))
             if found["kind"] == "Namespace":
-                self._create(manifest(f"ServiceAccount/{found['metadata']['name']}/default"))
+                self.kubectl("create", "serviceaccount", "default", f"--namespace={found['metadata']['name']}")
 
     def _create(self, found):
         metadata = found["metadata"]

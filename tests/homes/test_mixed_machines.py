@@ -51,6 +51,13 @@ def test_app_has_to_select_the_machines_for_its_image_before_an_evening(load, ar
     assert blocks(home) == set()
 
 
+def test_init_first_converts_a_machine_for_the_image(load):
+    home = load("boards")
+    build_images_for(home, "arm64")
+    home.init()
+    assert home.order.index("node/porch") < home.order.index("app/notes") < home.order.index("node/cellar")
+
+
 def test_order_in_which_talos_has_no_machine_for_an_image_cannot_finish(load):
     home = load("boards")
     home.init()

@@ -33,6 +33,7 @@ _CHARTS = {
     "csi.ceph.com": ("rook", "ceph"),
     "fluxcd.io": ("flux", "flux2"),
     "gateway.envoyproxy.io": ("envoy",),
+    "gateway.networking.k8s.io": ("gateway-api",),
     "local-path": ("local-path",),
     "monitoring.coreos.com": ("kube-prometheus-stack", "prometheus-operator"),
     "nfd.k8s-sigs.io": ("node-feature-discovery",),

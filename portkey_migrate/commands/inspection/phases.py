@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from portkey_migrate.commands.inspection import first_apps, gitops, installs
+from portkey_migrate.commands.inspection import first_apps, gitops, installs, retirement
 from portkey_migrate.commands.inspection.addresses import kept, serves_at_nodes
 from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.home import Home, gives_addresses
@@ -166,6 +166,9 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
     if moved := [f"{name} ({', '.join(addresses)})" for name, addresses in ending.items() if addresses]:
         question = f"These addresses end with K3s: {', '.join(moved)}. Do their clients use the one on Talos?"
         yield Item({"task": "clients-use-new-addresses", "ask": question})
+    if home.retired:
+        yield from retirement.end_of_k3s(home, machines)
+        return
     if machines:
         question = (
             f"K3s ends when {machines[-1]} is converted. After that, an app can return only if the disk of K3s was kept. Does each app work on Talos?"

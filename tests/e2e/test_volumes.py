@@ -50,7 +50,7 @@ def test_folders_inside_each_other_share_one_claim(case):
     (media / "latest").symlink_to("/var/media/new")
     case.deploy("nested-folders.yaml")
     case.init()
-    assert "/var/media/latest on attic is a symbolic link" in case.migrate("advance app media --to prepared -y", status=3)
+    assert "/var/media/latest on attic is a symbolic link" in case.migrate("advance app media --to prepared -y", status=6)
     patch = '[{"op": "replace", "path": "/spec/template/spec/volumes/0/hostPath/path", "value": "/var/media/new"}]'
     case.source.kubectl("patch", "--namespace=media", "deployment/fetcher", "--type=json", f"--patch={patch}")
     case.source.kubectl("rollout", "status", "--namespace=media", "deployment/fetcher")

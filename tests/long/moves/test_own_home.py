@@ -20,10 +20,10 @@ from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.commands.inspection.test_simulation import home_with_a_shop
-from tests.support.homes import answer, write
+from tests.support.homes import answer, home_with_objects, write
 from tests.support.homes import home as lab_home
 from tests.support.lab_operator import canary, encodings, lab_operator
-from tests.support.manifests import manifest
+from tests.support.manifests import manifest, workload
 
 
 @pytest.mark.world("fork", "subprocess", "sleep")
@@ -106,3 +106,18 @@ def test_workloads_and_claims_of_one_name_move_and_return(tmp_path: Path) -> Non
 def test_apps_that_move_together_are_simulated() -> None:
     facts = {"name": "home", "apps": {"mosquitto": {}, "homeassistant": {}}, "together": {"home-automation": ["mosquitto", "homeassistant"]}}
     assert subjects.left_out(facts, ["home-automation", "mosquitto"]) == {}
+
+
+@pytest.mark.world("fork")
+@pytest.mark.parametrize("way", ["copy", "disk"])
+@pytest.mark.parametrize("at_once", [False, True])
+def test_app_with_nested_folders_is_rehearsed_unless_it_takes_its_disk(tmp_path: Path, way: str, *, at_once: bool) -> None:
+    cases = Path(__file__).parents[2] / "homes" / "cases"
+    objects = yaml.safe_load_all("\n---\n".join((cases / f"{name}.yaml").read_text() for name in ("one-machine", "shared-folder")))
+    home = home_with_objects([*objects, workload("Deployment/blog/blog", spec={"selector": {"matchLabels": {"app": "blog"}}})])
+    plan = own(replace(home, all_at_once=at_once), tmp_path)
+    apps = plan / "phases" / "apps.yaml"
+    apps.write_text(apps.read_text().replace("way: copy", f"way: {way}"))
+    document = rehearse("all", home=plan, home_state=tmp_path, folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"]) == ("clean", [])
+    assert ("app/media" in document["not_simulated"]) == (way == "disk")

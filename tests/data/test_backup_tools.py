@@ -30,8 +30,9 @@ NO_TARGET = manifest("BackupTarget.longhorn.io/longhorn-system/default", status=
 PARTLY = velero_backup(TODAY, "next", phase="PartiallyFailed")
 
 
-def checked(objects, *, edition=3, hidden=(), volumes=(), zone="UTC"):
+def checked(objects, *, edition=3, hidden=(), volumes=(), zone="UTC", volume_type="local"):
     context = context_of(objects)
+    context.list("target", "StorageClass")[0]["metadata"]["annotations"]["defaultVolumeType"] = volume_type
     context.clock = SimpleNamespace(now=lambda: datetime.fromisoformat("2026-12-10T12:00:00Z"))
     context.plan = replace(context.plan, accepted_losses=(), edition=edition, timezone=zone)
     context.inventory = replace(context.inventory, backups=(), volumes=(*context.inventory.volumes, *volumes))
@@ -96,6 +97,12 @@ def test_backup_of_one_volume_does_not_hide_a_folder_without_one():
     folder = Volume("notes", "scans", "", "", "", way="copy", folder="/srv/scans")
     share = Volume("notes", "films", "", "", "", way="remount", share="nas:/films")
     assert checked(with_longhorn(TODAY), volumes=[folder, share]).message.endswith("was found for /srv/scans")
+
+
+def test_class_on_talos_whose_volumes_velero_skips_is_named():
+    result = checked(with_velero(TODAY), volume_type="hostPath")
+    assert result.verdict == "warn"
+    assert "--overwrite defaultVolumeType=local" in result.fix
 
 
 def test_command_of_velero_names_the_cluster():

@@ -18,6 +18,7 @@ from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line, shell_word
 from portkey_migrate.data.backup_tools.coverage import Coverage
+from portkey_migrate.data.backup_tools.on_talos import skipped_by_velero
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, unread_kinds
 from portkey_migrate.data.backup_tools.volsync import coverage_by
 from portkey_migrate.data.backups import of_each_backup
@@ -42,6 +43,7 @@ def backup_is_fresh(context: Context) -> CheckResult:
     synced = {coverage_by(source).claim for source in sources if source is not None}
     if others := [name for name in _places_with_data(inventory) if name not in synced]:
         results += _of_other_tools(context, others)
+        results += skipped_by_velero(context)
     result = worst_of(results, warn(_NONE_FOUND, _BACK_UP, value="none"))
     return result.changed(values={**result.values, "cluster": "source"})
 

@@ -11,6 +11,7 @@ from typing import Any
 from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.gitops.flux.objects import RELEASE, deployer_of
 from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.platform.provided import task_for_class
 from portkey_migrate.apps.storage.volsync import (
     SECRET_FIELD,
     is_deployed_by_flux,
@@ -292,7 +293,7 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
     for field in (field for field, kind in kinds.items() if mover.get(field) and mover[field] in (_names_of(context, "source", kind) or ())):
         if (of_talos := _names_of(context, "target", kinds[field])) is None:
             yield warn(f"{name} needs the class {mover[field]} on Talos, where `migrate` may not list {kinds[field]}", "check that Talos has it")
-        elif mover[field] not in of_talos:
+        elif mover[field] not in of_talos and not task_for_class(context, kinds[field], mover[field]):
             yield block(f"{name} has the {field} {mover[field]}, which Talos lacks", "create that class on Talos, or remove the field on K3s")
     for volume in (
         volume for volume in inventory.copied if CLASS in kinds and (volume.namespace, volume.claim) == (ref.namespace, spec["sourcePVC"])

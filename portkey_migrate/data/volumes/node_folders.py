@@ -32,6 +32,7 @@ from portkey_migrate.data.volumes.claims import ReservedVolume
 
 _SIZE = "10Gi"  # the objects do not say how much a folder holds
 _LONGEST_NAME = 63
+_SELECT_THE_NODE = "give each workload that mounts it a node selector that only the node with the files matches"
 _FOR_SEVERAL_NAMESPACES = "on K3s, bring its users into one namespace and one app, or put the files on a file server outside K3s"
 
 
@@ -73,10 +74,11 @@ def _volume(app: App, all_uses: Sequence[_Use], members: Collection[str], ways: 
     """`all_uses`: of one folder, and then of those inside it."""
     folder, *inner_folders = dict.fromkeys(use.folder for use in all_uses)
     users = [use.workload for use in all_uses]
-    uses, give_up = f"{users[0].name} uses the folder {folder} of its K3s node", f"leave-behind: [{folder}]"
+    uses = f"{users[0].name} uses the folder {folder} of its K3s node"
+    give_up = [] if folder in app.volumes else [Fix("or if the app does not need the files", f"phases/apps.yaml: leave-behind: [{folder}]")]
     way = way_of_folder(folder, app.volumes)
     if way == COPY and not copies:
-        remedy = FileEdit(to_copy=f"phases/apps.yaml: method: copy, or if the app does not need the files: {give_up}")
+        remedy = [FileEdit(to_copy="phases/apps.yaml: method: copy"), *give_up]
         refuse(app, f"{uses}, which its method does not copy", remedy)
     nodes = set[str]().union(*(use.nodes for use in all_uses))
     settings = app.volumes.get(folder, VolumeSettings())
@@ -87,11 +89,15 @@ def _volume(app: App, all_uses: Sequence[_Use], members: Collection[str], ways: 
             refuse(app, f"{inner} moves as a part of {folder}", FileEdit(f"under `volumes` in phases/apps.yaml, name only {folder}"))
     if obstacle := _obstacle(app, folder, users, nodes):
         advice = _FOR_SEVERAL_NAMESPACES if len({user.namespace for user in users}) > 1 else "put the files into a claim or on a share"
-        fix = Fix(f"{advice}, or if the app does not need them", f"phases/apps.yaml: {give_up}")
+        needs_selector = len(nodes) > 1 and not _obstacle(app, folder, users, {min(nodes)})
+        fix = [Fix(_SELECT_THE_NODE)] if needs_selector else [Fix(advice), *give_up]
         refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", fix)
     if way == COPY and (others := [data for data in _users_of_its_files(folder, nodes, ways) if data.user not in members]):
         what = f"{uses}, which cannot be copied: {others[0].user} mounts {'it too' if others[0].name == folder else others[0].name}"
-        fixes = [way_to_copy(folder, nodes, members, ways), Fix("or, only if it is on a data disk with ext4 or xfs", f"volumes: {{{folder}: disk}}")]
+        fixes = [
+            Fix(way_to_copy(folder, nodes, members, ways)),
+            Fix("or, only if it is on a data disk with ext4 or xfs", f"volumes: {{{folder}: disk}}"),
+        ]
         refuse(app, what, fixes)
     namespace, claim = users[0].namespace, re.sub(r"[^a-z0-9]+", "-", f"{app.name}{folder}".lower())[-_LONGEST_NAME:].strip("-")
     return Volume(

@@ -4,12 +4,17 @@ import json
 import re
 import shlex
 import shutil
+from dataclasses import replace
 
 import pytest
 import yaml
 
+from portkey_migrate.commands.inspection.files import files
+from portkey_migrate.commands.inspection.machine_facts import MachineFacts
+from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.systems.talos.schematics import id_of, upload_of
+from tests.support.homes import home_with_objects
 from tests.support.manifests import manifest, workload
 
 PIS = {"attic": "Raspberry Pi 5 Model B Rev 1.0", "porch": "Raspberry Pi 4 Model B Rev 1.4"}
@@ -89,6 +94,7 @@ def test_board_without_overlay_is_retired_by_the_printed_command(load, name, str
     assert home.migrate(*shlex.split(re.search(r"next +migrate (.*)", refused.err)[1])).code == 0
     home.decide()
     assert name not in home.plan.nodes
+    assert home.order[-1] == "task/retire-machines"
     assert "block" not in home.findings().values()
 
 
@@ -131,11 +137,30 @@ def test_name_server_has_to_outlast_k3s(load, servers, expected):
 def test_board_with_an_unusual_name_gets_the_stated_overlay(load):
     home = load("boards")
     home.ssh = as_boards({"porch": "Rockchip RK3588 Board"})
-    command = re.search(r"migrate (init --board\S+)", home.migrate("init").text)[1]
+    command = re.search(r"migrate (init --board \S+)", home.migrate("init").text)[1]
     assert home.migrate(*command.replace("OVERLAY", "rock5b").split()).code == 0
     home.decide()
     assert home.plan.nodes["porch"].board == "rock5b"
     assert "block" not in home.findings().values()
+
+
+def test_proxmox_answers_for_vms_without_ssh():
+    config = {"scsi0": "tank:vm-101-disk-0", "boot": "order=scsi0", "ipconfig0": "ip=192.0.2.14/24,gw=192.0.2.1", "nameserver": "192.0.2.2 192.0.2.3"}
+    home = replace(home_with_objects([node("shelf"), node("desk", "192.0.2.15")]), vms={"shelf": {"id": 101, "host": "pve", "config": config}})
+    written = files(home)
+    plan = yaml.safe_load(written["phases/migration.yaml"])
+    machines = plan["target"]["machines"]
+    assert (machines["storage"], machines["gateway"], machines["nameserver"]) == ("tank", "192.0.2.1", "192.0.2.2")
+    assert "/nocloud-installer/" in machines["installer"]
+    assert "/metal-installer/" in plan["nodes"]["desk"]["installer"]
+    assert plan["nodes"]["desk"]["installer"] in written["talos/schematic-pc.yaml"]
+
+
+@pytest.mark.parametrize(("content", "expected"), [(("ntfs",), "/dev/sda"), ((), {"decide": ["/dev/sdb", "/dev/sda"]})])
+def test_disk_with_other_content_is_never_proposed(content, expected):
+    disks = (Disk("/dev/sda", 10**11, content=("ext4",), has_k3s=True), Disk("/dev/sdb", 10**11, content=content))
+    home = replace(home_with_objects([node("shelf")]), all_at_once=True, facts={"shelf": MachineFacts(Hardware(disks))})
+    assert yaml.safe_load(files(home)["phases/migration.yaml"])["nodes"]["shelf"]["install-disk"] == expected
 
 
 def test_machine_keeps_a_name_server_of_its_own(load):

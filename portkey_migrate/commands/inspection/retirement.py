@@ -36,10 +36,14 @@ def refuse_boards_without_overlay(home: Home, command: Sequence[str]) -> None:
     described = [f"{board.name} ({board.model or 'ARM without UEFI'})" for board in boards]
     what = f"Talos has no overlay for {listed(described)}"
     same_plan = ["--strategy=all-at-once"] if home.all_at_once else [f"--retire={name}" for name in home.retired]
-    by_other_name = Hint(shell_line([*command, *same_plan, f"--board={names[0]}=OVERLAY"]), "if Talos knows it by another name")
+    by_other_name = Hint(shell_line([*command, *same_plan, "--board", f"{names[0]}=OVERLAY"]), "if Talos knows it by another name")
     if boards == home.converted:
-        raise Refused(what, why="a board starts only with one, so no machine of K3s can get Talos", hint=[_ON_OTHER_MACHINES, by_other_name])
-    why = "a board starts only with one. If you retire it, it stays in K3s until its apps have moved to the other machines, one by one"
+        raise Refused(
+            what, why="a board cannot start Talos without one, so no machine of K3s can be converted", hint=[_ON_OTHER_MACHINES, by_other_name]
+        )
+    why = (
+        "a board cannot start Talos without one. If you retire the board, it stays in K3s until its apps have moved to the other machines, one by one"
+    )
     why += f". {_NOT_IN_AN_EVENING.format(listed(names))}" if home.all_at_once else ""
     raise Refused(what, why=why, hint=[_retire(command, [*home.retired, *names]), by_other_name])
 

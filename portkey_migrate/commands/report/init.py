@@ -66,8 +66,8 @@ class InitPage(NamedTuple):
             out.append(Line(f"To give access, {unread['advice']}."))
         if unread["settings"]:
             example = 'hosts: {ssh: [ssh, "USER@{address}"], sudo: true}'
-            out += [Line(f"For another user than root, add to {unread['settings']}:"), Command(example, label="  ")]
-        return [*out, Line("For a plan with fewer decisions, then delete phases/, talos/ and git/, and repeat this command."), Line()]
+            out += [Line(f"For another user than root, add to {unread['settings']}:"), Verbatim((example,), "yaml")]
+        return [*out, Line("Then delete phases/, talos/ and git/, and run `migrate init` as before. It will ask less."), Line()]
 
     def _other_strategy(self) -> list[Block]:
         if not self.result.needs_other_strategy:

@@ -1,5 +1,6 @@
 """`migrate rehearse all`, `plan` and `preflight` work with the plan that `migrate init` writes for each world of the lab."""
 
+import json
 from itertools import product
 
 import pytest
@@ -52,13 +53,16 @@ def test_rehearsal_says_once_why_a_command_has_failed(plan, world, tmp_path):
     assert "the default StorageClass has created no volume" in reason
 
 
-def test_plan_with_a_retired_machine_reaches_its_end(tmp_path):
+@pytest.mark.parametrize("is_agent", [False, True])
+def test_plan_with_a_retired_machine_reaches_its_end(tmp_path, is_agent):
+    world = tmp_path / "world.yaml"
+    world.write_text(json.dumps({"like": "portkey-start", "name": "retiring", "clusters": {"source": {"nodes": {"metal2": {"agent": is_agent}}}}}))
     folder = tmp_path / "home"
     folder.mkdir()
-    with lab_operator(tmp_path, "portkey-start", folder) as operator:
+    with lab_operator(tmp_path, str(world), folder) as operator:
         assert operator.run_command("init", "--retire", "metal2").code == 0
     answer(folder)
-    document = rehearse("all", home=folder, world="portkey-start", folder=tmp_path / "run")
+    document = rehearse("all", home=folder, world=str(world), folder=tmp_path / "run")
     assert_all_has_moved(document)
     assert [node["state"] for node in document["nodes"]] == ["joined", "joined"]
 

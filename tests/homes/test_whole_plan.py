@@ -70,6 +70,13 @@ def test_reboots_are_paused_by_a_task_also_without_etcd(load):
     assert blocks(home) == set()
 
 
+def test_no_disk_is_erased_for_a_plan_that_creates_no_cluster(load):
+    home = load("three-machines", *NOTES)
+    home.init()
+    remove_task(home, "bootstrap-etcd")
+    assert "- { task: bootstrap-etcd }" in fix_of(home, "plan-can-finish", "node", "cellar")
+
+
 @BOTH_STRATEGIES
 def test_commit_for_a_root_application_has_a_task_or_blocks(load, all_at_once):
     home = load("three-machines", "app-of-apps")
@@ -82,7 +89,8 @@ def test_commit_for_a_root_application_has_a_task_or_blocks(load, all_at_once):
     assert "plan-can-finish" in blocks(home, *(("task", "begin-downtime") if all_at_once else ("node", "cellar")))
 
 
-def test_commit_that_flux_needs_is_demanded_before_talos_exists(load):
+@pytest.mark.parametrize("talos", [(), fresh_talos()], ids=["converted", "fresh"])
+def test_commit_that_flux_needs_is_demanded_before_talos_has_flux(load, talos):
     spec = {"path": "./notes", "sourceRef": {"kind": "GitRepository", "name": "home"}}
     flux = [
         workload("Deployment/flux-system/kustomize-controller", image="ghcr.io/fluxcd/kustomize-controller:v1.6.0"),
@@ -90,10 +98,10 @@ def test_commit_that_flux_needs_is_demanded_before_talos_exists(load):
         manifest("Kustomization.kustomize.toolkit.fluxcd.io/flux-system/notes", {**spec, "suspend": False}),
         manifest("HelmRelease.helm.toolkit.fluxcd.io/flux-system/other", {}),
     ]
-    home = load("three-machines", *flux, NOTES[0], workload("Deployment/notes/notes", **of_kustomization("notes")))
+    home = load("three-machines", *flux, NOTES[0], workload("Deployment/notes/notes", **of_kustomization("notes")), talos=talos)
     home.init()
     assert blocks(home) == {"flux-pause-is-tolerated"}
-    assert blocks(home, "node", "cellar") == {"plan-can-finish"}
+    assert talos or blocks(home, "node", "cellar") == {"plan-can-finish"}
     home.k3s.put({**flux[2], "spec": spec})
     assert blocks(home) == set()
 

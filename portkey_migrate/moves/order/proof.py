@@ -17,7 +17,7 @@ from portkey_migrate.apps.objects.patch_commands import kubectl_lines
 from portkey_migrate.apps.workloads.node_demands import label_node
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable, Usage
-from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import PhaseItem
 from portkey_migrate.core.model.losses import EDITION_3, Loss
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn
@@ -26,6 +26,7 @@ from portkey_migrate.core.soaks import SoakClock
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
+from portkey_migrate.machines.talos.steps import BOOTSTRAP
 from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.order.room import NamedMachineError, ObstacleError, Room, is_among
 from portkey_migrate.moves.state_machines.app import STATES
@@ -39,6 +40,8 @@ _Remedy = Callable[[NamedMachineError], Sequence[Fix]]
 def prove(context: Context) -> CheckResult:
     """Reads the clusters, and the disks of the machines if ssh reaches them. `talos-disks-have-room` reports if it does not."""
     plan, reached = context.plan, context.migration.reached
+    if without_cluster := _join_without_bootstrap(context):
+        return without_cluster
     prepared, moved = ([app for app in plan.apps if reached(f"app/{app}", state)] for state in ("prepared", "started"))
     needs = Needs(read_assignment(context), plan, places_of(context, "target") if context.has_target else (), prepared, moved)
     if plan.k3s_machines and plan.all_at_once is None and any(app.copies for app in plan.apps.values()):
@@ -51,6 +54,21 @@ def prove(context: Context) -> CheckResult:
         workloads = chain.from_iterable(needs.assignment.apps[app].workloads for app in apps)
         needs.builds = read_builds(context, needs.assignment, workloads, [*talos_nodes(context), *planned_nodes(context)])
     return follow(needs, reached, partial(_share_a_label, context))
+
+
+def _join_without_bootstrap(context: Context) -> CheckResult | None:
+    """`talos-is-bootstrapped` would demand that task only after the first disk was erased."""
+    if context.has_target or not context.plan.is_blocked_by(EDITION_3):
+        return None
+    rows = chain.from_iterable(phase.items for phase in context.plan.phases)
+    for item in chain.from_iterable(rows):
+        if context.plan.method_of(item.subject) == BOOTSTRAP:
+            break
+        if item.to == "joined":
+            lines = file_lines(f"- {{ node: {item.subject.removeprefix('node/')}, to: installed }}", f"- {{ task: {BOOTSTRAP} }}")
+            what = f"the plan stops at {item.subject} ({item.where}): no task has created the cluster of Talos"
+            return block(what, [FileEdit("the phase needs these lines before it installs the network of Talos:"), *lines], cluster="both")
+    return None
 
 
 def _share_a_label(context: Context, obstacle: NamedMachineError) -> list[Fix]:

@@ -119,7 +119,9 @@ def _before_the_first(check: CheckDefinition) -> CheckDefinition:
 
     def run(context: Context) -> CheckResult:
         first = next((subject for subject in context.plan.subjects() if subject.startswith("node/")), "")
-        result = counting_on_tasks(replace(context, tasks_ahead=tasks_before(context, first)), check.id, check(context))
+        is_renewed = check.id == etcd.etcd_snapshot_is_fresh.id  # `migrate advance` repeats a task whose result is too old
+        tasks = [*context.plan.tasks.values()] if is_renewed else tasks_before(context, first)
+        result = counting_on_tasks(replace(context, tasks_ahead=tasks), check.id, check(context))
         if result.verdict == "block" and (line := add_task(context, check.id)):
             return result.changed(fix=[FileEdit(f"add this line to the phase of {first}, before that item:"), FileEdit(to_copy=line)])
         return skip(result.message) if result.verdict == "warn" else result

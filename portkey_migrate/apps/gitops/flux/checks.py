@@ -44,7 +44,7 @@ _NOT_TRIED = ("Namespace", "PersistentVolume", "PersistentVolumeClaim", "Pod", "
 
 @check(
     product=FLUX,
-    real_case="../homes/test_whole_plan.py::test_commit_that_flux_needs_is_demanded_before_talos_exists",
+    real_case="../homes/test_whole_plan.py::test_commit_that_flux_needs_is_demanded_before_talos_has_flux",
     reads=("source",),
     sources="facts/flux#suspending",
 )

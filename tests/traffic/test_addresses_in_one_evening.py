@@ -191,7 +191,7 @@ def test_ingress_of_cilium_blocks_until_its_values_switch_it_on(planned, tmp_pat
 def test_plain_plan_for_one_machine_names_the_other_strategy_and_the_external_ip_that_ends():
     home = home_with(*resolver(MACHINE), all_at_once=False)
     assert "migrate init --strategy all-at-once" in _warnings(home)[-1]
-    assert any(f"ends with K3s: resolver ({MACHINE})" in text for text in files(home).values())
+    assert any(f"end with K3s: resolver ({MACHINE})" in text for text in files(home).values())
 
 
 @pytest.mark.parametrize(("guarded", "order"), [("resolver", ("sso", "resolver", "notes")), ("notes", ("resolver", "sso", "notes"))])

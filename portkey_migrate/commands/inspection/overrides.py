@@ -88,6 +88,8 @@ def _has_monitoring_api(release: Release, home: Home) -> bool:
 def _needed_on_talos(release: Release, home: Home) -> Iterator[tuple[str, Any, str]]:
     yield from release.component.overrides
     yield from ((path, value, "as on K3s") for path, value in service_values(release, home).items())
+    if release.component.name == "local-path-provisioner" and home.source.all("PodVolumeBackup.velero.io"):
+        yield "storageClass.defaultVolumeType", "local", "Velero skips hostPath volumes"
     if release.is_built_by_k3s and release.chart == "traefik":
         yield from _for_published_traefik(release, home)
     if found := release.ingress_class:

@@ -32,7 +32,7 @@ def _reached_at(service: Object) -> list[str]:
 
 
 def _services_of(workloads: Sequence[ObjectKey], home: Home) -> dict[ObjectKey, Object]:
-    found = {}
+    found: dict[ObjectKey, Object] = {}
     for workload in workloads:
         found |= {key: home.assignment.objects[key] for key in sorted(home.assignment.companions_of(workload)) if key.kind == "Service"}
     return found

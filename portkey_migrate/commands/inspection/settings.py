@@ -56,6 +56,7 @@ _DRIVERS = {
 _NO_SETTING = re.compile(
     r"\w+\.(longhorn\.io|(k3s|helm|management)\.cattle\.io|argoproj\.io|(source|helm|kustomize)\.toolkit\.fluxcd\.io|acme\.cert-manager\.io)"
     r"|(Cilium(Node|Identity|Endpoint|L2|LoadBalancer)\w*|IPAddressPool|L2Advertisement|\w+(Status|State|Report|Content)|NodeFeature)\..*"
+    r"|(Backup(Repository)?|Restore|PodVolume\w+|Data\w+|\w+Request)\.velero\.io"
     r"|(ExternalSecret|SealedSecret)\..*"
 )
 #: In the path of a value, or in an argument, with which a chart needs the definitions of the Gateway API.

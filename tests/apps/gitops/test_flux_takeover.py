@@ -121,6 +121,22 @@ def test_commit_removes_the_dependencies_also_from_the_copy_of_an_earlier_releas
     assert {**change.after, **change.sent_only} == {"spec.suspend": None, "spec.dependsOn": None}
 
 
+@pytest.mark.parametrize(
+    ("kind", "spec", "of_flux"),
+    [
+        ("HelmRelease", {}, 300),
+        ("HelmRelease", {"timeout": "10m"}, 600),
+        ("HelmRelease", {"timeout": "10m", "upgrade": {"timeout": "15m30s"}}, 930),
+        ("Kustomization", {"timeout": "10m"}, 0),
+        ("Kustomization", {"timeout": "10m", "wait": True}, 600),
+    ],
+)
+def test_commit_waits_longer_than_flux_does(kind, spec, of_flux):
+    home = Home()
+    home.add_to_talos(manifest(f"{kind}/notes/slow", spec))
+    assert ResumeFlux("target", kind, "notes", "slow").seconds_to_verify(home.context(INVENTORY)) == ResumeFlux.timeout + of_flux
+
+
 def test_release_is_resumed_before_the_kustomization_that_waits_for_it():
     deployers = (str(NOTES), "HelmRelease/notes/notes")
     steps = Flux("target").resume(replace(INVENTORY, deployed_by=deployers, objects=deployers))

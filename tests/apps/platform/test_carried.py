@@ -30,7 +30,7 @@ def run_helm(console, options, *words):
         return CommandResult(0, "", "")
 
     ports = Ports(console.clock, None, None, run, None, None)
-    console.state.mkdir(mode=0o700)
+    console.state.mkdir(mode=0o700, exist_ok=True)
     commands = Commands(ports, console.settings, console.state, console.state, console.settings.contexts, system={"source": source}.get)
     commands.send(Change(Ref("commands", "Run", "", "door"), {}, {}, {"run": [(*HELM, *words)], "timeout": 60}), Observation(None), "1")
     return calls[0]
@@ -41,6 +41,13 @@ def test_values_of_an_application_reach_helm_only_through_its_input(console):
     arguments, values = run_helm(console, options, "--set-json", "loadBalancerIP=null")
     assert (arguments, values) == (["--values", "-"], {"greeting": "hunter2-hunter2", "tcp": {"22": "a", "on": True}})
     assert '"greeting": "***"' in console.logs()["door-1.log"]
+
+
+def test_helm_does_not_start_with_an_override_that_opens_a_private_service(console):
+    options = {"valuesObject": {"service": {"loadBalancerClass": "tailscale"}}}
+    with pytest.raises(CommandFailed, match=r"Delete `service\.loadBalancerClass: null`"):
+        run_helm(console, options, "--set-json", "service.loadBalancerClass=null")
+    assert run_helm(console, options)[1] == options["valuesObject"]
 
 
 @pytest.mark.parametrize(

@@ -71,7 +71,9 @@ def addresses_of(service):
 
 
 def balanced_services(cluster):
-    return [service for service in cluster.get("/api/v1/services")["items"] if service["spec"]["type"] == "LoadBalancer"]
+    """The default load balancer of a cluster leaves a Service with a class to another one."""
+    services = cluster.get("/api/v1/services")["items"]
+    return [service for service in services if service["spec"]["type"] == "LoadBalancer" and "loadBalancerClass" not in service["spec"]]
 
 
 def assign_load_balancers(cluster):

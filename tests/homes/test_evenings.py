@@ -1,0 +1,30 @@
+"""Homes with one machine whose evening would go wrong only after the disk is erased."""
+
+
+def test_external_ip_of_the_machine_stays(load):
+    home = load("one-machine", "external-ips")
+    home.init(all_at_once=True)
+    assert "external-ips:target/resolver/resolver" in home.migrate("plan", "app", "resolver", "-o", "json").out
+    assert home.findings() == {}
+
+
+def test_own_dns_server_stops_last_and_starts_first(load):
+    home = load("one-machine", "external-ips", "own-dns")
+    home.init(all_at_once=True)
+    end_of_k3s = home.order.index("task/export-k3s")
+    later = [subject for subject in home.order[end_of_k3s:] if subject.startswith(("app/", "task/names-lead-to-talos"))]
+    assert home.order[end_of_k3s - 1] == later[0] == "app/resolver"
+    assert "ConfigMap/kube-system/coredns-custom" in home.plan.tasks["copy-platform-settings"].copies
+    assert home.findings() == {}
+
+
+def test_imported_image_blocks_until_a_registry_has_it(load):
+    home = load("one-machine", "imported-image")
+    home.init(all_at_once=True)
+    (refusal,) = (check for check in home.preflight() if check["verdict"] == "block")
+    assert refusal["subject"] == "app/bot"
+    assert "registry" in refusal["fix"]
+    bot = home.k3s.objects["Deployment", "bot", "bot"]
+    bot["spec"]["template"]["spec"]["containers"] = [{"name": "main", "image": "example.org/bot:1"}]
+    home.k3s.put(bot)
+    assert home.findings() == {}

@@ -1,0 +1,94 @@
+"""The addresses, settings and rights of the platform."""
+
+import json
+
+import pytest
+import yaml
+
+from portkey_migrate.systems import helm
+from tests.support.manifests import manifest, of_release, service, workload
+
+
+def balancer(namespace, name, app):
+    return service(namespace, name, type="LoadBalancer", selector={"app": app}) | {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.205"}]}}}
+
+
+def binding(key, namespace, account, **metadata):
+    subjects = [{"kind": "ServiceAccount", "namespace": namespace, "name": account}]
+    return manifest(key, roleRef={"kind": "ClusterRole", "name": "cluster-admin"}, subjects=subjects, **metadata)
+
+
+def test_ingress_and_argo_cd_keep_their_addresses_in_one_evening(load):
+    home = load("one-machine", "ingress-with-metallb")
+    home.init(all_at_once=True)
+    _, *reserved, _ = yaml.safe_load_all(home.read("talos/load-balancer.yaml"))
+    addresses = {pool["metadata"]["name"]: pool["spec"]["blocks"][0]["start"] for pool in reserved}
+    assert addresses == {"argocd.argocd-server": "192.0.2.204", "kube-system.traefik": "192.0.2.200"}
+    (argocd,) = helm.installations(home.plan.tasks["install-argocd"].commands.run)
+    assert argocd.overrides == {"server.service.type": "LoadBalancer"}
+    assert home.findings() == {}
+
+
+def test_rolling_plan_moves_the_address_of_the_ingress_and_names_that_of_argo_cd(load):
+    home = load("three-machines", "ingress-with-metallb")
+    home.init()
+    assert "move-ingress-address" in home.plan.tasks
+    assert ": argocd/argocd-server (192.0.2.204)." in home.plan.tasks["clients-use-new-addresses"].text
+    assert home.findings() == {}
+
+
+def test_load_balancer_beside_a_chart_is_copied(load):
+    release = manifest("HelmRelease/longhorn-system/longhorn", {"chart": {"spec": {"chart": "longhorn", "version": "1.10.2"}}})
+    ui = workload("Deployment/longhorn-system/ui", image="longhornio/longhorn-ui:v1.10.2", **of_release("longhorn-system", "longhorn"))
+    home = load("three-machines", release, ui, balancer("longhorn-system", "by-hand", "ui"))
+    assert "by-hand" not in home.init()
+    assert "Service/longhorn-system/by-hand" in home.plan.tasks["copy-platform-settings"].copies
+
+
+def test_load_balancer_that_talos_will_lack_is_named(load):
+    ui = workload("Deployment/longhorn-system/ui", image="longhornio/longhorn-ui:v1.10.2")
+    home = load("three-machines", ui, balancer("longhorn-system", "longhorn-frontend", "ui"))
+    assert "reaches Service longhorn-system/longhorn-frontend (192.0.2.205)" in home.init()
+
+
+def test_rules_of_a_chart_come_with_it(load):
+    home = load("one-machine", "rules-of-a-chart")
+    alertmanager = home.k3s.objects["Alertmanager", "monitoring", "main"]
+    of_its_operator = workload("StatefulSet/monitoring/alertmanager-main", owner=alertmanager)
+    of_its_operator["spec"]["template"]["metadata"]["labels"] = {"app.kubernetes.io/instance": "main", "app.kubernetes.io/name": "alertmanager"}
+    home.k3s.put(of_its_operator)
+    assert "Left behind" not in home.init(all_at_once=True)
+    assert any("kube-prometheus-stack" in str(task.commands.run) for task in home.plan.tasks.values())
+    assert home.findings() == {}
+
+
+def test_velero_gets_volumes_that_it_backs_up_and_its_backups_are_no_settings(load):
+    backups = [manifest(f"{kind}.velero.io/velero/monday") for kind in ("Backup", "PodVolumeBackup")]
+    home = load("three-machines", workload("Deployment/velero/velero", image="velero/velero:v1.17.0"), *backups)
+    assert "monday" not in home.init()
+    (provisioner,) = helm.installations(home.plan.tasks["install-local-path-provisioner"].commands.run)
+    assert provisioner.overrides["storageClass.defaultVolumeType"] == "local"
+
+
+def test_rule_of_the_owner_is_still_named(load):
+    home = load("one-machine", "rules-of-a-chart", manifest("PrometheusRule.monitoring.coreos.com/kube-system/mine"))
+    assert "they have no effect: PrometheusRule/kube-system/mine." in home.init(all_at_once=True)
+
+
+@pytest.mark.parametrize(("namespace", "is_owned"), [("kube-system", True), ("wiki", True), ("wiki", False)])
+def test_app_takes_along_only_the_rights_of_its_own_accounts(load, namespace, is_owned):
+    chart = manifest(f"HelmChart.helm.cattle.io/{namespace}/wiki", {"chart": "wiki", "targetNamespace": "wiki"})
+    objects = [
+        workload("Deployment/wiki/wiki", pods={"serviceAccountName": "wiki"}, **of_release("wiki", "wiki")),
+        *map(manifest, ("Namespace//wiki", "ServiceAccount/wiki/default", "ServiceAccount/wiki/wiki")),
+        manifest(f"ServiceAccount/{namespace}/helm-wiki", owner=chart if is_owned else None),
+        binding(f"ClusterRoleBinding//helm-{namespace}-wiki", namespace, "helm-wiki"),
+        binding("RoleBinding/wiki/forgotten", "wiki", "deleted"),
+        binding("RoleBinding/wiki/of-a-hook", "wiki", "hook", **of_release("wiki", "wiki")),
+        binding("ClusterRoleBinding//wiki", "wiki", "wiki"),
+    ]
+    home = load("three-machines", chart, *objects)
+    home.init()
+    moving = [found for found in json.loads(home.migrate("inventory", "-o", "json").out)["objects"] if found["apps"]]
+    assert {found["name"] for found in moving if found["kind"].endswith("Binding")} == {"wiki", "of-a-hook"}
+    assert "helm-wiki" not in {found["name"] for found in moving}

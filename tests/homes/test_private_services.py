@@ -1,0 +1,75 @@
+"""A Service that the network of the home cannot reach on K3s gets no address of that network on Talos."""
+
+import pytest
+
+from portkey_migrate.apps.objects.object_rules import cleaned
+from portkey_migrate.systems import cilium, helm
+from tests.support.loaded_home import fresh_talos
+from tests.support.manifests import manifest, service, workload
+from tests.support.one_machine import ingress_at
+
+TRAEFIK = workload("Deployment/kube-system/traefik", image="traefik:3.5.1")
+OF_METALLB = {"metallb.io/ip-allocated-from-pool": "home"}
+
+
+def of_class(name, annotations):
+    spec = {"selector": {"app": "traefik"}, "ports": [{"port": 80}], "type": "LoadBalancer", "loadBalancerClass": name}
+    return manifest("Service/kube-system/traefik", spec, annotations=annotations)
+
+
+def overrides_of_traefik(home):
+    (installation,) = helm.installations(home.plan.tasks["install-traefik"].commands.run)
+    return installation.overrides
+
+
+def test_rolling_plan_carries_the_operator_and_names_the_address(load):
+    home = load("three-machines", "tailscale-service")
+    home.init()
+    assert home.order.index("task/carry-tailscale-operator") < home.order.index("app/admin")
+    assert "admin (100.64.0.9)" in home.plan.tasks["clients-use-new-addresses"].text
+    assert cilium.planned_values(home.plan)["socketLB"] == {"hostNamespaceOnly": True}
+    assert home.findings() == {}
+
+
+def test_evening_offers_no_address_of_the_lan_and_sees_no_shared_port(load):
+    home = load("one-machine", "tailscale-service", *ingress_at("192.0.2.11"))
+    home.init(all_at_once=True)
+    (refusal,) = (check for check in home.preflight() if check["verdict"] == "block")
+    assert "The class tailscale stays" in refusal["why"]
+    assert refusal["fix"].startswith("accept this loss")
+    home.edit("phases/migration.yaml", "accept-losses:", f"accept-losses:\n{refusal['fix'].splitlines()[-1]}")
+    assert home.findings() == {}
+
+
+@pytest.mark.parametrize(
+    ("name", "annotations", "is_kept"),
+    [
+        ("tailscale", {}, True),
+        ("tailscale", OF_METALLB, True),
+        ("example.org/tunnel", {}, True),
+        ("upstairs", OF_METALLB, False),
+        ("io.cilium/l2-announcer", {}, False),
+        ("kube-vip.io/kube-vip-class", {}, False),
+    ],
+)
+def test_copy_and_chart_lose_only_a_class_that_talos_replaces(load, name, annotations, is_kept):
+    assert cleaned("Service", of_class(name, annotations)).get("spec.loadBalancerClass") == (name if is_kept else None)
+    values = manifest("HelmChartConfig/kube-system/traefik", {"valuesContent": f"service: {{loadBalancerClass: {name}}}"})
+    home = load("three-machines", TRAEFIK, of_class(name, annotations), values)
+    home.init()
+    assert overrides_of_traefik(home) == ({} if is_kept else {"service.loadBalancerClass": None})
+    assert ("--wait" in home.plan.tasks["install-traefik"].commands.run[0]) != is_kept
+
+
+@pytest.mark.parametrize(
+    ("field", "value"), [("loadBalancerClass", "tailscale"), ("loadBalancerSourceRanges", ["192.0.2.64/28"]), ("type", "ClusterIP")]
+)
+def test_ingress_without_values_is_no_more_open_than_on_k3s(load, field, value):
+    home = load("three-machines", TRAEFIK, service("kube-system", "traefik", **{"type": "LoadBalancer", field: value}))
+    home.init()
+    assert overrides_of_traefik(home) == {f"service.spec.{field}": value}
+
+
+def test_owner_of_a_talos_is_told_what_its_cilium_lacks(load):
+    settings = manifest("ConfigMap/kube-system/cilium-config", data={"kube-proxy-replacement": "true"})
+    assert "socketLB.hostNamespaceOnly" in load("one-machine", "tailscale-service", talos=[*fresh_talos(), settings]).init()

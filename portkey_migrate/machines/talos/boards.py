@@ -78,6 +78,7 @@ def disk_with_at_least(gib: int) -> int:
 
 def how_to_write(node: Node, image: Image) -> list[Fix]:
     return [
+        Fix(f"download Talos for the {BOARDS[node.board].title}:"),
         Fix(to_copy=shell_line(["curl", "-fLo", f"talos-{node.board}.raw.xz", image.url])),
         Fix("write that file with Raspberry Pi Imager (Use custom) or balenaEtcher. Never write it to the card with K3s, which is the way back"),
     ]
@@ -111,7 +112,7 @@ def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
     """What the owner has to do before anything stops."""
     image = image_of(node, plan)
     card = f"a new card or disk of at least {least_size(node, hardware) // _GB} GB"
-    statement = f"First write Talos for {node.name} to {card}, for example with Raspberry Pi Imager: `{how_to_write(node, image)[0].to_copy}`."
+    statement = f"First write Talos for {node.name} to {card}: download {image.url} and write it with Raspberry Pi Imager or balenaEtcher."
     values = {ON_MACHINE: node.name, FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True}
     return warn(f"have {card} with Talos ready", how_to_write(node, image), **values)
 

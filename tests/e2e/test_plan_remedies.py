@@ -9,6 +9,7 @@ import yaml
 
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.http_client import HttpClient
+from portkey_migrate.systems.local.real import RealTransport
 from tests.e2e import programs
 from tests.e2e.site.cluster import K3S, SERVERS, TALOS, Cluster
 from tests.e2e.site.waiting import wait_for
@@ -34,14 +35,19 @@ class ApiServer(Cluster):
     def _create(self, found):
         metadata = found["metadata"]
         metadata.pop("resourceVersion", None)
+        metadata.pop("creationTimestamp", None)
         loaded_uid = metadata.pop("uid", None)
         for owner in metadata.get("ownerReferences", ()):
             owner["uid"] = self._uids[owner["uid"]]
         if found["kind"] == FIRST[0]:
             found["spec"]["versions"][0]["schema"] = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-        self._uids[loaded_uid] = self.kubectl("apply", "--server-side", "--filename=-", "--output=jsonpath={.metadata.uid}", stdin=json.dumps(found))
+        self._uids[loaded_uid] = self.kubectl(
+            "apply", "--validate=false", "--filename=-", "--output=jsonpath={.metadata.uid}", stdin=json.dumps(found)
+        )
         if "status" in found and "." not in found["apiVersion"]:
             self.merge(ObjectKey.of(found), {"status": found["status"]}, "--subresource=status")
+        if found["kind"] == "Node":  # no controller removes the taint of a new one
+            self.merge(ObjectKey.of(found), {"spec": {"taints": None}})
 
     def merge(self, key, change, *options):
         kind, namespace, name = key
@@ -50,7 +56,8 @@ class ApiServer(Cluster):
     def named(self, context):
         """A kubeconfig whose context has this name."""
         content = yaml.safe_load(self.kubeconfig.read_text())
-        content["current-context"] = content["contexts"][0]["name"] = context
+        content["current-context"] = content["clusters"][0]["name"] = content["users"][0]["name"] = context
+        content["contexts"] = [{"name": context, "context": {"cluster": context, "user": context}}]
         file = self.folder / context
         file.write_text(json.dumps(content))
         file.chmod(0o600)
@@ -70,6 +77,7 @@ def served_home(site, tmp_path, monkeypatch):
             if loaded:
                 servers[loaded.name] = ApiServer(site.add_machine(f"api-{loaded.name}", address), distribution)
                 servers[loaded.name].start_with(loaded)
+        home.network.connect = RealTransport().connect
         monkeypatch.setattr(HttpClient, "call", real_call)
         monkeypatch.setenv("KUBECONFIG", ":".join(server.named(name) for name, server in servers.items()))
         monkeypatch.setenv("PATH", str(programs.find("kubectl").parent), prepend=os.pathsep)
@@ -111,7 +119,9 @@ def restart(k3s, name):
     """Gives the Pod of a Deployment the selector of its template, as the controllers would."""
     (pod,) = k3s.get(f"/api/v1/namespaces/{name}/pods")["items"]
     pod["spec"]["nodeSelector"] = pods_of(k3s.get(f"/apis/apps/v1/namespaces/{name}/deployments/{name}"))["nodeSelector"]
-    k3s.kubectl("replace", "--force", "--grace-period=0", "--filename=-", stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", **pod}))
+    k3s.kubectl("delete", "pod", pod["metadata"]["name"], f"--namespace={name}", "--force", "--grace-period=0", "--wait=false")
+    del pod["metadata"]["resourceVersion"]
+    k3s.kubectl("create", "--filename=-", stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", **pod}))
     k3s.merge(("Pod", name, pod["metadata"]["name"]), {"status": pod["status"]}, "--subresource=status")
 
 

@@ -122,13 +122,20 @@ def _to_stop(app: App, key: ObjectKey, assignment: Assignment) -> list[ObjectKey
     if key.kind not in WORKLOADS:
         if "." in key.kind:
             what = f"{key.kind} {key.namespace}/{key.name} is run by an operator that `migrate` cannot stop and start"
-            stop = Fix("say in phases/apps.yaml how it is stopped, such as", f"stop: {{{key.kind}: {{spec.replicas: 0}}}}")
+            field = _number_of_pods(assignment.objects[key])
+            stop = Fix("say in phases/apps.yaml how it is stopped, such as", f"stop: {{{key.kind}: {{{field}: 0}}}}")
             refuse(app, what, [stop, Fix("or move it yourself, and add", f"leave-behind: [{key}]")])
         fix = Fix("run it as a Deployment, or if the app does not need it", f"phases/apps.yaml: leave-behind: [{key}]")
         refuse(app, f"{key.kind} {key.namespace}/{key.name} belongs to no Deployment, StatefulSet, DaemonSet or CronJob", fix)
     if workload_kind(key.kind).template or workload_kind(key.kind).creates:
         return [key]
     return [*(child for child in assignment.index.children.get(key, ()) if child.kind == "StatefulSet"), key]
+
+
+def _number_of_pods(manifest: Mapping[str, Any]) -> str:
+    """The field that seems to tell an operator how many Pods to run."""
+    fields = (REPLICAS, "spec.instances", "spec.replicaCount")
+    return next((field for field in fields if isinstance(value_at(manifest, field), int)), REPLICAS)
 
 
 def _refuse_operators_outside(app: App, assigned: AssignedApp, assignment: Assignment) -> None:
@@ -161,6 +168,11 @@ def replicated_claims(workloads: Sequence[ObjectKey], assignment: Assignment) ->
     return {part for part in parts if part.kind == CLAIM}
 
 
+def replicating_apps(assignment: Assignment) -> list[str]:
+    """The apps that cannot move in one evening, because their database needs both clusters at the same time."""
+    return [name for name, app in assignment.apps.items() if any(key.kind == POSTGRES_CLUSTER for key in app.workloads)]
+
+
 def with_operators(app: App, inventory: AppInventory, workloads: Sequence[Workload], assignment: Assignment, data: str) -> AppInventory:
     """Adds the Secrets that operators have made up, whose passwords the data needs, and the clusters of CloudNativePG."""
     operated = [workload for workload in workloads if workload.stopped]
@@ -190,7 +202,8 @@ def _refuse_unmovable(app: App, workload: Workload, data: str) -> None:
         if data == "none" and any(volume.get("persistentVolumeClaim") for volume in workload.pods.get("volumes") or ()):
             refuse(app, f"{name} mounts a claim, which its method does not move", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     elif app.strategy != ROLLING or app.installed:
-        refuse(app, f"{name} moves by replication, for which K3s and Talos must run at the same time", by_hand)
+        rolling = [] if app.installed else [Fix("write a rolling plan, in which Talos begins on a free or a further machine. Otherwise")]
+        refuse(app, f"{name} moves by replication, for which K3s and Talos must run at the same time", [*rolling, by_hand])
     elif data != "copied":
         refuse(app, f"{name} moves by replication, which needs a method that copies", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     elif value_at(workload.object, "spec.replica"):

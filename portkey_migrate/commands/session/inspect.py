@@ -6,7 +6,7 @@ import json
 import os
 import re
 import shutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
@@ -19,6 +19,7 @@ from portkey_migrate.apps.assignment.objects import read_objects
 from portkey_migrate.apps.local_time.mounts import zone_volumes
 from portkey_migrate.apps.nodes.architectures import BuildReader
 from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.workloads.members import replicating_apps
 from portkey_migrate.commands.inspection import example, installs, retirement, schematics
 from portkey_migrate.commands.inspection.commits import needed_commits
 from portkey_migrate.commands.inspection.contents import Contents
@@ -43,7 +44,7 @@ from portkey_migrate.core.plan import document
 from portkey_migrate.core.plan.entries import NAME
 from portkey_migrate.core.plan.home import shared_file
 from portkey_migrate.core.plan.loader import draft_app, texts_at
-from portkey_migrate.core.text import count
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.core.time_zones import is_utc
 from portkey_migrate.journal import state_files
 from portkey_migrate.systems.kube.helm_values import ChartValues, read_values, values_in_file
@@ -132,7 +133,7 @@ def init(
     result = Result(seen, _warnings(home), written, kept, remembered, home.target is not None, undecided, faults, not_simulated=not_simulated)
     return result._replace(
         seconds=SOAK * sum(bool(wave.apps) for wave in home.order.waves),
-        needs_other_strategy=_lacks_a_machine(home),
+        needs_other_strategy=_lacks_a_machine(home) and not replicating_apps(home.assignment),
         upload=upload_lines([*schematics.files(home)] if home.converted else []),
         unread=unread_machines(home, connections.settings),
     )
@@ -238,9 +239,18 @@ def _texts(repo: str, folder: str) -> dict[str, str | None]:
 def _warnings(home: Home) -> list[str]:
     commits = (f"A commit is needed: {commit.change}." for commit in needed_commits(home))
     found = [*warnings(home, carried_settings(installs.planned_tasks(home))), *refusals(home), *commits, *installs.doubts(home)]
+    return [*work_for_the_owner(home), *found, *_limits_of_the_strategy(home)]
+
+
+def _limits_of_the_strategy(home: Home) -> Iterator[str]:
+    replicating = replicating_apps(home.assignment)
+    evening = "`migrate init --strategy all-at-once` converts your only one in an evening."
+    if replicating:
+        evening = f"{listed(replicating)} cannot move in one evening, because CloudNativePG needs K3s and Talos at the same time."
     if _lacks_a_machine(home):
-        found.append("This plan needs a second machine for Talos. `migrate init --strategy all-at-once` converts your only one in an evening.")
-    return [*work_for_the_owner(home), *found]
+        yield f"This plan needs a second machine for Talos. {evening}"
+    elif replicating and home.all_at_once:
+        yield f"{evening} Write a rolling plan, or move the databases yourself."
 
 
 def _lacks_a_machine(home: Home) -> bool:

@@ -119,7 +119,7 @@ class _Walk:
                         what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
                         if ORDER_WORKS not in phase.accept:
                             lines = self.remedy(obstacle) if isinstance(obstacle, NamedMachineError) else ()
-                            return block(what, lines or obstacle.ways_out(self._plan), cluster="both")
+                            return block(what, lines or obstacle.ways_out(self.needs), cluster="both")
                         accepted = accepted or f"{phase.id} accepts that {what}"
                     self._done.add((item.subject, item.to))
                 for item in row:

@@ -12,8 +12,8 @@ from itertools import chain
 from portkey_migrate.apps.assignment.objects import has_prefix
 from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import Resources, lacking, requests_of, without
+from portkey_migrate.apps.workloads.members import replicating_apps
 from portkey_migrate.apps.workloads.node_demands import demands_of
-from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import listed
@@ -34,8 +34,9 @@ class ObstacleError(Exception):
         super().__init__(what)
         self.what, self._ways_out = what, ways_out
 
-    def ways_out(self, plan: Plan) -> str:
-        *ways, last = (way for way in self._ways_out if way != _AT_ONCE or plan.all_at_once is None)
+    def ways_out(self, needs: Needs) -> str:
+        offers_evening = needs.plan.all_at_once is None and not replicating_apps(needs.assignment)
+        *ways, last = (way for way in self._ways_out if way != _AT_ONCE or offers_evening)
         return ", ".join([*ways, f"or {last}"]) if ways else last
 
 
@@ -168,12 +169,12 @@ class Room:
 
     def _has_data(self, machine: str, kept: Mapping[str, str]) -> ObstacleError:
         what = f"{machine} has data of {listed([*kept])}, such as {next(iter(kept.values()))}"
-        ways_out = f"give this data a place or a healthy replica on another machine, add a machine for Talos, or {_AT_ONCE}"
+        ways_out = ("give this data a place or a healthy replica on another machine", "add a machine for Talos", _AT_ONCE)
         if self.talos.free:
-            return ObstacleError(what, f"commit these apps first, {ways_out}")
+            return ObstacleError(what, "commit these apps first", *ways_out)
         if all(map(self.kept_by, self.k3s.free)):
             what += ". Each other machine has data too" + (f", and Ceph runs on {listed(sorted(self.needs.ceph))}" if self.needs.ceph else "")
-        return ObstacleError(what, ways_out)
+        return ObstacleError(what, *ways_out)
 
     def join(self, machine: str, *, is_control_plane: bool) -> None:
         self.talos.free.setdefault(machine, without(self.needs.talos[machine], CONTROL_PLANE if is_control_plane else {}))

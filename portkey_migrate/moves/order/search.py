@@ -9,12 +9,16 @@ from functools import partial
 from itertools import combinations, islice, product
 from typing import NamedTuple
 
+from portkey_migrate.core.groups import grouped
+from portkey_migrate.core.sizes import GIB
+from portkey_migrate.core.text import listed
 from portkey_migrate.moves.order.needs import Needs, Pod
 from portkey_migrate.moves.order.room import PODS, Group, ObstacleError, Room, is_among
 
 _MOST_TRIED = 8
 _EFFORT = 600  # divided by the machines and the apps, it gives the choices that are tried at each step
 _FEW_WAVES = 4  # with soaks of 48 hours, these and their moves take less than ten days
+_LITTLE_MEMORY = 2 * GIB  # free for Pods; a control plane would take most of it
 
 
 class Wave(NamedTuple):
@@ -203,7 +207,12 @@ class Search:
         """One or three. With two, etcd stops when either is lost (facts/etcd#two-members), so the second and the third join in one wave."""
         joins = {machine: n for n, wave in enumerate(waves) for machine in wave.machines}
         pairs = combinations([*joins][1:], 2)
-        return [*[*joins][:1], *min(pairs, key=lambda pair: (joins[pair[1]] - joins[pair[0]], len({*pair} - self.needs.servers)), default=())]
+        small = {machine for machine in joins if self.needs.talos[machine].get("memory", 0.0) < _LITTLE_MEMORY}
+
+        def drawbacks(pair: tuple[str, str]) -> tuple[int, int, int]:
+            return joins[pair[1]] - joins[pair[0]], len({*pair} - self.needs.servers), len({*pair} & small)
+
+        return [*[*joins][:1], *min(pairs, key=drawbacks, default=())]
 
 
 def _apps_in_the_way(begun: _Begun) -> list[int]:
@@ -212,8 +221,9 @@ def _apps_in_the_way(begun: _Begun) -> list[int]:
 
 
 def _obstacle(order: Order, needs: Needs) -> str:
-    """Each place at which an order stops; "" if it works."""
-    stops = [f"{subject}: {obstacle.what}. You can {obstacle.ways_out(needs.plan)}." for subject, obstacle in _obstacles(order, needs)]
+    """Each reason for which an order stops, with its places; "" if it works."""
+    reasons = grouped((f"{obstacle.what}. You can {obstacle.ways_out(needs)}.", subject) for subject, obstacle in _obstacles(order, needs))
+    stops = [f"{listed(subjects)}: {reason}" for reason, subjects in reasons.items()]
     return f"No order was found that works. The plan stops at {' It also stops at '.join(stops)}" if stops else ""
 
 

@@ -1,0 +1,71 @@
+"""What `init` and `preflight` advise has to work in the home that gets the advice."""
+
+import re
+
+import yaml
+
+from tests.homes.conftest import CASES
+from tests.support.manifests import claim, manifest, website, workload
+
+MACHINES = ("attic", "cellar", "porch")
+SHOP = manifest("Namespace//shop")
+CLUSTER = manifest("Cluster.postgresql.cnpg.io/shop/shop", {"instances": 1})
+DATABASE = (SHOP, CLUSTER, manifest("Pod/shop/shop-1", {"containers": [{"name": "postgres", "image": "postgres:17"}]}, owner=CLUSTER))
+
+
+def data_on(*machines):
+    """An app for each machine, with a volume on its disk."""
+    for machine in machines:
+        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [machine]}]}
+        yield manifest(f"Namespace//{machine}")
+        yield from claim(machine, "data", local={"path": f"/data/{machine}"}, nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+        yield from website(machine, machine, claims=["data"])
+
+
+def agent(name, address, memory):
+    node = next(yaml.safe_load_all((CASES / "one-machine.yaml").read_text()))
+    node["metadata"] = {"name": name, "labels": {"kubernetes.io/hostname": name, "kubernetes.io/arch": "amd64"}}
+    node["status"]["addresses"][0]["address"] = address
+    node["status"]["allocatable"]["memory"] = memory
+    return node
+
+
+def test_one_machine_with_cloudnative_pg_is_not_sent_to_an_evening(load):
+    screen = load("one-machine", *DATABASE).init()
+    assert "needs a second machine for Talos. shop cannot move in one evening" in screen
+    assert "all-at-once" not in screen
+
+
+def test_first_screen_of_an_evening_names_the_database_that_cannot_move(load):
+    assert "shop cannot move in one evening" in load("one-machine", *DATABASE).init(all_at_once=True)
+
+
+def test_data_on_each_machine_is_sent_to_an_evening(load):
+    assert "add a machine for Talos, or move everything at once" in load("three-machines", *data_on(*MACHINES)).init()
+
+
+def test_data_on_each_machine_needs_another_way_with_cloudnative_pg(load):
+    screen = load("three-machines", *data_on(*MACHINES), *DATABASE).init()
+    assert "on another machine, or add a machine for Talos." in screen
+    assert "all-at-once" not in screen
+
+
+def test_line_that_stops_an_operators_pods_names_a_field_of_its_object(load):
+    server = manifest("Server.example.org/shop/shop", {"instances": 1})
+    home = load("three-machines", SHOP, server, workload("Deployment/shop/shop", owner=server))
+    home.init()
+    (line,) = re.findall(r"stop: \{.*\}", home.migrate("preflight", "app", "shop").out)
+    assert line == "stop: {Server.example.org: {spec.instances: 0}}"
+    home.edit("phases/apps.yaml", "    method:", f"    {line}\n    method:")
+    assert ("app/shop", "app-is-as-planned") not in home.findings("app", "shop")
+
+
+def test_reason_that_stops_several_apps_is_said_once(load):
+    screen = load("one-machine", agent("cellar", "192.0.2.12", "8Gi"), agent("porch", "192.0.2.13", "1Gi"), *data_on("attic", "cellar")).init()
+    assert "app/attic and app/cellar: Talos (porch) has no room" in screen
+
+
+def test_small_machine_stays_a_worker_if_a_larger_one_can_be_a_control_plane(load):
+    home = load("one-machine", agent("cellar", "192.0.2.12", "4Gi"), agent("porch", "192.0.2.13", "2Gi"), agent("shed", "192.0.2.14", "8Gi"))
+    home.init(all_at_once=True)
+    assert [name for name, node in home.plan.nodes.items() if node.becomes == "worker"] == ["porch"]

@@ -141,8 +141,14 @@ class Ownership:
         if key.kind == "Service" and not value_at(manifest, "spec.selector") and neighbours:
             return neighbours  # any Pod of the namespace can call it by its short name
         is_beside_platform = key.namespace.startswith("kube-") or (PLATFORM in neighbours and len(neighbours - {PLATFORM}) <= 1)
-        is_of_platform = is_forwarded or not key.namespace or is_beside_platform
+        is_of_platform = is_forwarded or not key.namespace or is_beside_platform or self._is_rendered_with_platform(key)
         return {PLATFORM} if is_of_platform and (key.kind not in ROUTE_KINDS or is_forwarded or not backends) else ()
+
+    def _is_rendered_with_platform(self, key: ObjectKey) -> bool:
+        """Whether the chart of an object also has a workload of the platform. Argo CD renders charts without a release."""
+        labels = labels_of(self._index.objects[key])
+        is_of_a_chart = "Helm" in (labels.get("app.kubernetes.io/managed-by"), labels.get("heritage"))
+        return is_of_a_chart and PLATFORM in self._by_place.get((key.namespace, labels.get(INSTANCE)), ())
 
 
 def _acts_on_namespace(key: ObjectKey, manifest: Mapping[str, object]) -> bool:

@@ -125,7 +125,10 @@ def doubts(home: Home) -> Iterator[str]:
     yield from filter(None, map(_version_doubt, found))
     if any(release.component.name == "ingress-nginx" for release in found):  # facts/platform-components#the-end-of-ingress-nginx
         yield "ingress-nginx gets no security fixes since March 2026. Talos gets it so that your Ingresses work. Replace it after the migration."
-    if defaults := [release.name for release in found if release.origin is None and not release.folder and _is_of_the_owner(release, home)]:
+    without_values = [release for release in found if release.origin is None and not release.folder and _is_of_the_owner(release, home)]
+    if any(_is_bootstrapped(release, home) for release in without_values):
+        yield "Talos gets Flux from a chart. If you have patched the controllers of `flux bootstrap`, add that to the task as `overrides`."
+    if defaults := [release.name for release in without_values if not _is_bootstrapped(release, home)]:
         yield (
             f"The Helm values of {', '.join(defaults)} were not found, so Talos gets the defaults. Add your settings to the task as `overrides`. "
             "If a chart in Git has them, write the plan again with `migrate init --repo PATH`."
@@ -163,6 +166,12 @@ def _comment(release: Release) -> str:
     if release.is_built_by_k3s:
         notes.append("without its schema, the chart ignores outdated values, as on K3s")
     return "; ".join(filter(None, notes))
+
+
+def _is_bootstrapped(release: Release, home: Home) -> bool:
+    """Whether a component is a Flux that applies its own manifests, and so has no Helm values."""
+    deployers = ([deployer.kind for deployer in home.assignment.deployers.of(key)] for key in release.workloads)
+    return release.component.name == "flux-system" and ["Kustomization"] in deployers
 
 
 def _is_of_the_owner(release: Release, home: Home) -> bool:

@@ -115,10 +115,18 @@ class Settings:
             consequence = _CONSEQUENCES.get(group_and_kind(key.kind)[0], "they have no effect")
             names[consequence].append(describe(key._replace(kind=short_kind(key))))
         yield from (f"Left behind, so on Talos {consequence}: {listed(found, 20)}." for consequence, found in names.items())
-        if any(short_kind(key) == "RecurringJob" for key in self.copied):
+        if any(short_kind(key) == "RecurringJob" for key in self.copied) and self._may_lose_backup_target(releases):
             yield "A backup target that was set in the UI of Longhorn is left behind. Until Talos has one, its RecurringJobs make no backups."
         if CUSTOM_DNS in self.copied:
             yield "coredns-custom is added to the Corefile of Talos. `talosctl upgrade-k8s` can reset that file."
+
+    def _may_lose_backup_target(self, releases: Sequence[Release]) -> bool:
+        """Whether Longhorn has a backup target that no values name, or does not tell."""
+        named: set[str] = set()
+        for release in releases:
+            named.update(texts_in(release.values))
+        urls = [value_at(target, "spec.backupTargetURL") for target in self._home.source.all("BackupTarget.longhorn.io")]
+        return not urls or any(url and url not in named for url in urls)
 
     def _is_setting(self, key: ObjectKey) -> bool:
         """Whether the owner has added an object, and neither a product nor the chart of one."""

@@ -69,3 +69,10 @@ def test_small_machine_stays_a_worker_if_a_larger_one_can_be_a_control_plane(loa
     home = load("one-machine", agent("cellar", "192.0.2.12", "4Gi"), agent("porch", "192.0.2.13", "2Gi"), agent("shed", "192.0.2.14", "8Gi"))
     home.init(all_at_once=True)
     assert [name for name, node in home.plan.nodes.items() if node.becomes == "worker"] == ["porch"]
+
+
+def test_pod_of_an_operator_does_not_select_the_node_on_which_it_runs(load):
+    pod = manifest("Pod/shop/shop-1", {"nodeName": "attic", "containers": [{"name": "postgres", "image": "postgres:17"}]}, owner=CLUSTER)
+    home = load("three-machines", SHOP, CLUSTER, pod)
+    assert "No order was found" not in home.init()
+    assert not home.plan.node_names

@@ -253,4 +253,11 @@ class ObjectIndex:
         """The template of a workload; for a custom resource also those of what its operator has created."""
         below = () if key.kind in CONTROLLERS else self.children.get(key, ())
         sources = [key, *(child for child in below if self.owners[child].kind not in (*CONTROLLERS, "Job") and child.kind != "Job")]
-        return [pods for source in sources if (pods := pod_template(source, self.objects[source]))]
+        return [pods for source in sources if (pods := self._template(source))]
+
+    def _template(self, key: ObjectKey) -> Pods | None:
+        """The scheduler gives each Pod a `nodeName`, which does not bind the next Pod that its operator makes."""
+        pods = pod_template(key, self.objects[key])
+        if pods is None or key.kind != "Pod" or key not in self.owners:
+            return pods
+        return pods._replace(spec={field: value for field, value in pods.spec.items() if field != "nodeName"})

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.errors import Unreachable, Usage
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.data.cloudnative_pg.system import PostgresClusters
@@ -31,7 +31,7 @@ def printing(output, code=0, error=""):
 
 
 def talosctl(run):
-    client = Talosctl(run, ["talosctl"], Mock(), Mock(digest=lambda _: ""))
+    client = Talosctl(run, ["talosctl"], Mock(nodes={}), Mock(digest=lambda _: ""))
     client.run = run
     return client
 
@@ -60,6 +60,8 @@ QUESTIONS = {
     "mounts of Talos": (lambda run: talosctl(run).is_mounted(ADDRESS, "77aa"), ["", "/dev/sda3 /var xfs rw 0 0\n/dev/sdb1 /var/m"]),
     "configuration": (lambda run: talosctl(run).running_configuration(ADDRESS), ["", '{"spec": "canary"}', '{"spec": "machine: canary']),
     "system disk": (lambda run: talosctl(run).system_disk(ADDRESS), ['{"spec": {}}']),
+    "card of a board": (lambda run: talosctl(run).started_from(ADDRESS), ['{"spec": {}}']),
+    "release": (lambda run: talosctl(run).release(ADDRESS), ['{"spec": {}}']),
     "content of disks": (lambda run: talosctl(run).disks(ADDRESS), ['{"spec": {"dev_path": "/dev/sda", "size": 9, "filesystem": "xfs"}}']),
     "stage": (lambda run: talosctl(run).machine(ADDRESS), ['{"spec": {}}']),
     "unit": (
@@ -120,3 +122,13 @@ def test_missing_program_does_not_show_that_a_disk_is_absent(line, program, noth
         return subprocess.run(["/bin/sh", "-c", script], capture_output=True, check=False).returncode
 
     assert (status(nothing_found), status(127)) == (0, 1)
+
+
+def test_one_failed_start_of_talosctl_is_no_wrong_version():
+    run = Mock(side_effect=[CommandResult(124, "", ""), CommandResult(0, "Client:\n\tTag: v1.14.1\n", "")])
+    assert talosctl(run).version() == "v1.14.1"
+
+
+def test_talosctl_that_never_starts_is_quoted():
+    with pytest.raises(Usage, match="Exec format error"):
+        talosctl(printing("", 126, "Exec format error")).version()

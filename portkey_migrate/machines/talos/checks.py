@@ -89,7 +89,7 @@ def talosctl_has_the_machines_version(context: Context) -> CheckResult:
         return unknown("the plan does not say which version of Talos the machines get", fix, cluster="talos")
     try:
         found = talos_of(context).version()
-    except Usage as error:  # it is not installed, which is reported like a failed check
+    except Usage as error:  # it is not installed or does not run, which is reported like a failed check
         return block(error.what, [Fix(to_copy=line) for line in download(wanted)], value="", threshold=wanted, cluster="talos")
     values = {"value": found, "threshold": wanted, "cluster": "talos"}
     if minor(found) != minor(wanted):

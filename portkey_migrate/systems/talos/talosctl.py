@@ -164,9 +164,14 @@ class Talosctl:
     def version(self) -> str:
         """The version of `talosctl` itself; "" if it prints none."""
         if not self._version:
-            ran = self._run([*self.words, "version", "--client"], READ)
+            command = [*self.words, "version", "--client"]
+            ran = self._run(command, READ)
+            if ran.code:  # on a busy computer, its first start can time out
+                ran = self._run(command, READ)
             if ran.code == NOT_FOUND:
                 raise Usage(f"{self.words[0]} is not installed", hint=download(self.talos or PROPOSED_TALOS))
+            if ran.code:
+                raise Usage(f"`{shell_line(command)}` fails: {error_line(ran)}", hint=download(self.talos or PROPOSED_TALOS))
             self._version = found[1] if (found := _TAG.search(ran.stdout)) else ""
         return self._version
 

@@ -24,6 +24,7 @@ from portkey_migrate.core.yaml_writer import entry, value
 
 _SEED_THE_PLATFORM = ("seed-global-secrets", "seed-ceph-access")
 _INGRESSES = ("traefik", "ingress-nginx")
+_INSTALL_WHAT_THE_LAB_HAS = tuple(f"install-{product}" for product in (*_INGRESSES, "metallb", LOCAL_PATH, NFS, ARGOCD, FLUX))
 #: The main storage of a cluster → its class in the lab. Any other has volumes that only this cluster can use, as local-path does.
 _CLASSES = {NFS: NFS_CLASS, CEPH_RBD: CEPH_CLASS}
 _POOL = 10  # addresses for Services
@@ -89,6 +90,8 @@ def _other_subjects(home: Home) -> Iterator[tuple[str, str]]:
             yield from ((f"{kind}/{item.values[kind]}", "Talos is simulated as installed") for kind in ("node", "task") if kind in item.values)
         elif "copies" in item.values or "k3s:" in str(item.values.get("run")) or item.values.get("task") in _SEED_THE_PLATFORM:
             yield f"task/{item.values['task']}", "the simulated K3s lacks the values and settings of your platform"
+        elif str(item.values.get("task")).startswith(_INSTALL_WHAT_THE_LAB_HAS):
+            yield f"task/{item.values['task']}", "the simulated Talos has that already"
 
 
 def _cluster(home: Home, side: str, apps: Mapping[str, Mapping[str, Any]], used: Collection[str]) -> dict[str, Any]:

@@ -23,6 +23,7 @@ from tests.commands.inspection.test_simulation import home_with_a_shop
 from tests.support.homes import answer, home_with_objects, write
 from tests.support.homes import home as lab_home
 from tests.support.lab_operator import canary, encodings, lab_operator
+from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, workload
 
 
@@ -121,3 +122,12 @@ def test_app_with_nested_folders_is_rehearsed_unless_it_takes_its_disk(tmp_path:
     document = rehearse("all", home=plan, home_state=tmp_path, folder=tmp_path / "run")
     assert (document["verdict"], document["reasons"]) == ("clean", [])
     assert ("app/media" in document["not_simulated"]) == (way == "disk")
+
+
+@pytest.mark.world("fork")
+def test_home_is_rehearsed_with_a_talos_that_has_no_platform_yet(tmp_path):
+    objects = yaml.safe_load_all((Path(__file__).parents[2] / "homes/cases/one-machine.yaml").read_text())
+    blog = workload("Deployment/blog/blog", spec={"selector": {"matchLabels": {"app": "blog"}}})
+    plan = own(home_with_objects([*objects, blog], fresh_talos()), tmp_path)
+    document = rehearse("all", home=plan, home_state=tmp_path, folder=tmp_path / "run")
+    assert (document["verdict"], document["reasons"]) == ("clean", [])

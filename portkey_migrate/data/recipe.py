@@ -6,9 +6,10 @@ that only one cluster writes. A volume that is copied or exported (`inventory.co
 
 from __future__ import annotations
 
+from portkey_migrate.apps.storage.folder_mounts import change_of_definition
 from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
-from portkey_migrate.core.model import AppInventory, Side, Volume
+from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.hardware import LINK_TO_TOP
 from portkey_migrate.data.copy.copies import AGAIN, LAST, TIMED
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, KeepSender, MakeEmptyClaim, MakeMissingClaim
@@ -89,15 +90,10 @@ def mount_claims(inventory: AppInventory) -> list[Item]:
 
 def before_resume(inventory: AppInventory, resume: list[Item]) -> list[Item]:
     """`resume`, after it is known that GitOps gives the app neither a new claim, nor an empty folder in place of one."""
-    changes = " and ".join(map(_change_in_git, inventory.folders))
+    changes = " and ".join(map(change_of_definition, inventory.folders))
     question = Question(f"GitOps on Talos is resumed next. Does the app's definition in Git mount {changes}? Without that, it loses its files.")
     keeps_claims = [Check("gitops-keeps-the-claims")] if resume and (inventory.copied or inventory.shared_deployers) else []
     return [*keeps_claims, *([question] if changes and resume else []), *resume, *keeps_claims]
-
-
-def _change_in_git(volume: Volume) -> str:
-    inner = (f"its subPath {volume.sub_path(folder)} in place of {folder}" for folder in volume.inner_folders)
-    return ", ".join([f"the claim {volume.claim} in place of the hostPath {volume.folder}", *inner])
 
 
 # ---- one writer ----

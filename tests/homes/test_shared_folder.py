@@ -64,3 +64,9 @@ def test_rehearsal_names_its_limit_for_a_disk(load):
     home = planned(load, "disk")
     for subject in (["all"], ["app", "media"]):
         assert "the lab has no data disks" in home.migrate("rehearse", *subject).text
+
+
+def test_question_names_what_the_own_manifest_has_to_mount(load):
+    checks = planned(load, "copy").preflight("app", "media")
+    [result] = (check for check in checks if check["check"] == "host-paths-exist-on-talos")
+    assert "the claim media-pool-media in place of the hostPath /pool/media, its subPath" in str(result)

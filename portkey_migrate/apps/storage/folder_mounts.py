@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.storage.helper_pods import with_claims
 from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.model import AppInventory, Fields, value_at
+from portkey_migrate.core.model import AppInventory, Fields, Volume, value_at
 
 Manifest = Mapping[str, Any]
 
@@ -51,3 +51,9 @@ def _with_sub_paths(container: Manifest, parts: Mapping[str, _Part]) -> Manifest
 def _in_part(mount: Manifest, part: _Part) -> Manifest:
     key = "subPathExpr" if mount.get("subPathExpr") else "subPath"
     return {**mount, "name": part.volume, key: f"{part.path}/{mount[key]}" if mount.get(key) else part.path}
+
+
+def change_of_definition(volume: Volume) -> str:
+    """What the owner's own manifest has to mount on Talos, in words."""
+    inner = (f"its subPath {volume.sub_path(folder)} in place of {folder}" for folder in volume.inner_folders)
+    return ", ".join([f"the claim {volume.claim} in place of the hostPath {volume.folder}", *inner])

@@ -10,13 +10,14 @@ from typing import Any
 from portkey_migrate.apps.local_time.mounts import LOCALTIME, is_zone_path, zone_volumes
 from portkey_migrate.apps.local_time.remedies import mount_a_config_map, name_the_zone
 from portkey_migrate.apps.nodes.machine_data import data_folders, folders_left_behind
+from portkey_migrate.apps.storage.folder_mounts import change_of_definition
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.hints import file_lines
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, worst_of
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 
 _OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")
@@ -39,7 +40,10 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
         template = pod_spec(member.kind, context.get(member.ref("source")).object)
         for spec in [template] if template else [pod["spec"] for pod in context.pods(member.ref("source"))]:
             results += _problems(context, ObjectKey(member.kind, member.namespace, member.name), spec)
-    return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values={"cluster": "source"})
+    values = {"cluster": "source"}
+    if changes := " and ".join(map(change_of_definition, inventory.folders)):
+        values[FOR_THE_QUESTION] = f"A manifest that you apply on Talos has to mount {changes}, or the app does not find its files."
+    return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values=values)
 
 
 def _problems(context: Context, key: ObjectKey, spec: Mapping[str, Any]) -> Iterator[CheckResult]:

@@ -16,7 +16,7 @@ from portkey_migrate.apps.objects.changes import scaled
 from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
-from portkey_migrate.core.cluster.workloads import is_off, stopped_fields
+from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off, stopped_fields
 from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import ROLLING
@@ -120,7 +120,7 @@ class _Comparison:
         name, then = str(key), self.record.states
         changed = [side for side in CLUSTERS if self.now[side].get(name) != then[side].get(name)]
         sides = tuple(side for side in changed if name in self.now[side])
-        if not changed or (key.kind in SETTINGS and self._is_renewed(key) and self._has_controller(key)):
+        if not changed or (key.kind in SETTINGS and self._is_renewed(key) and self._has_controller(key)) or self._differs_only_by_the_move(key):
             return
         if not sides:
             returns = key.kind == "NetworkPolicy" and changed == ["target"] and self.target.own
@@ -138,8 +138,12 @@ class _Comparison:
             text = f"{key} was {'changed' if name in then['target'] else 'added'} on {_named(sides)}{self._differing_fields(key)}"
             yield Difference(text, sides, "" if key.kind in SETTINGS and self._is_renewed(key) else remedy)
 
+    def _differs_only_by_the_move(self, key: ObjectKey) -> bool:
+        """Whether both clusters have got the same change of a workload whose folders or nodes have other names on Talos."""
+        return key.kind in BUILT_IN and all(key in app.own for app in self.apps) and not self._differing_fields(key)
+
     def _differing_fields(self, key: ObjectKey) -> str:
-        """The journal has only a digest of a workload, so this compares the clusters, and includes what the move has changed on purpose."""
+        """The journal has only a digest of a workload, so this compares the clusters."""
         if key.kind == "Service":
             return " (its endpoints or its external name)"
         if any(key not in app.own for app in self.apps):

@@ -62,6 +62,7 @@ class Home:
     """Two clusters, and the journal of one app."""
 
     replicas = 1
+    plan = EMPTY_PLAN
 
     def __init__(self, state):
         self.k3s, self.talos, self.state, self.said = Cluster("web:1"), Cluster("web:1@sha256:old"), state, []
@@ -82,7 +83,7 @@ class Home:
         )
         inventory = replace(inventory, **self.inventory_changes)
         return Context(
-            "app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, plan=EMPTY_PLAN, migration=NothingBegun(), identity=systems
+            "app/shop", "pm", FakeClock(NOW), systems, None, None, app, None, inventory, plan=self.plan, migration=NothingBegun(), identity=systems
         )
 
     def move(self):
@@ -291,6 +292,30 @@ def test_time_zone_that_the_move_has_added_is_no_differing_field(home):
     home.k3s.container["volumeMounts"] = [{"name": "zone", "mountPath": "/etc/localtime"}]
     home.talos.pods.update(with_config_map(home.k3s.pods, key, "Asia/Dhaka"))
     home.move().talos.pods["containers"][0]["args"] = ["--new"]
+    assert home.found() == {NEW_ARGUMENTS: "asked"}
+
+
+def test_claim_in_place_of_a_folder_is_no_differing_field_and_the_remedy_works(home):
+    home.inventory_changes = {"volumes": (Volume("shop", "data", "pv", "1Gi", "", folder="/srv/shop"),)}
+    home.k3s.pods["volumes"] = [{"name": "data", "hostPath": {"path": "/srv/shop"}}]
+    home.move().talos.container["args"] = ["--new"]
+    assert home.found() == {NEW_ARGUMENTS: "asked"}
+    home.k3s.container["args"] = ["--new"]
+    assert home.found() == {}
+
+
+def test_folder_that_is_mounted_again_on_talos_is_a_differing_field(home):
+    home.inventory_changes = {"volumes": (Volume("shop", "data", "pv", "1Gi", "", folder="/srv/shop"),)}
+    home.k3s.pods["volumes"] = [{"name": "data", "hostPath": {"path": "/srv/shop"}}]
+    home.move().talos.pods["volumes"] = [{"name": "data", "hostPath": {"path": "/var/shop"}}]
+    assert "differ in volumes" in str(home.found())
+
+
+def test_node_of_talos_is_no_differing_field(home):
+    home.plan = replace(EMPTY_PLAN, node_names={"attic": "cellar"})
+    home.k3s.pods["nodeSelector"] = {"kubernetes.io/hostname": "attic"}
+    home.talos.pods["nodeSelector"] = {"kubernetes.io/hostname": "cellar"}
+    home.move().talos.container["args"] = ["--new"]
     assert home.found() == {NEW_ARGUMENTS: "asked"}
 
 

@@ -13,7 +13,9 @@ from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
 from portkey_migrate.apps.assignment.references import needs_of_pods
 from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.network.network_policies import applies_to, digest_of_rules, is_other_policy
+from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.arrival import digest_of
+from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.local_images import with_own_template
@@ -115,12 +117,22 @@ class AppOnCluster:
 
     def fields_of(self, key: ObjectKey) -> dict[str, object]:
         """The values that `state` covers in a workload of the app, by the names that a warning gives them."""
-        pods = pod_spec(key.kind, in_local_time(key, self.own[key], self.inventory))
+        pods = self._pods_as_on_talos(key)
         fields = {name: value for name, value in pods.items() if name not in ("containers", "initContainers")}
+        fields["containers"] = [container["name"] for container in containers_of(pods)]
         for container in containers_of(pods):
             fields |= {f"{name} of container {container['name']}": value for name, value in container.items() if name != "image"}
         nodes = {**(pods.get("nodeSelector") or {}), STOPPED_LABEL: ""}
         return {**fields, "nodeSelector": nodes, "schedule": value_at(self.own[key], "spec.schedule")}
+
+    def _pods_as_on_talos(self, key: ObjectKey) -> Object:
+        """The spec of a workload's Pods, with what a move changes on purpose."""
+        workload = in_local_time(key, self.own[key], self.inventory)
+        if self.side == "target" or key.kind not in BUILT_IN:
+            return pod_spec(key.kind, workload)
+        workload = with_node_names(self.context, key.kind, workload)
+        mounts = mounts_of_claims(key.kind, workload, key.namespace, self.inventory)
+        return {**pod_spec(key.kind, workload), **{path.rpartition(".")[2]: value for path, value in mounts.items()}}
 
     def _workloads(self) -> Iterator[tuple[ObjectKey, str]]:
         """Without what a move, a restart or an autoscaler changes. Other workloads count if they have a claim or the release of the app."""

@@ -97,7 +97,7 @@ def compare_model(node: Node, model: str) -> CheckResult:
     if not node.board:
         fix = [
             Fix(
-                "to retire it before anything has moved, delete phases/, talos/ and git/, and run",
+                "to retire it before anything has moved, move phases/, talos/ and git/ out of this folder, and run",
                 shell_line(["migrate", "init", "--retire", node.name]),
             ),
             Fix(f"or set its `board` if Talos knows it by another name: {_PAGE}"),

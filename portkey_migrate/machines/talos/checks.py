@@ -151,8 +151,8 @@ def _setup(context: Context, node: Node) -> Setup:
 # ---- one machine ----
 
 
-def _mended_at(node: Node) -> dict[str, bool]:
-    """The owner stands at a board, and another card is quicker than a rollback."""
+def _wait_for_owner(node: Node) -> dict[str, bool]:
+    """The values with which a refusal waits for the owner, who can put in another card."""
     return {OWNER_CAN_MEND: True} if node.board else {}
 
 
@@ -177,7 +177,7 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     if wanted not in macs:
         owner = next((other.name for other in context.plan.nodes.values() if mac_of(context, other) in macs), "a machine that is not in the plan")
         return block(f"the machine at {address} is {owner}, not {name}: it has the MAC address {', '.join(macs)} and not {wanted}",
-                     f"give {name} the address {address}, and the other machine its own", **values, **_mended_at(context.node))  # fmt: skip
+                     f"give {name} the address {address}, and the other machine its own", **values, **_wait_for_owner(context.node))  # fmt: skip
     return ok(f"{name} waits for its configuration at {address}", **values)
 
 
@@ -189,7 +189,7 @@ def install_disk_is_known(context: Context) -> CheckResult:
     try:
         disks, name = disks_to_erase(context, context.node)
     except Blocked as error:
-        return block(error.what, error.advice, cluster="talos", **_mended_at(context.node))
+        return block(error.what, error.advice, cluster="talos", **_wait_for_owner(context.node))
     if context.node.board:
         return ok(f"Talos keeps its data on {disks[0]}", value=name, cluster="talos")
     sent = sent_configuration(context, context.node)

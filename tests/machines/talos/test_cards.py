@@ -1,5 +1,8 @@
 """The overlays of boards, the image for a card, and names with dots. `tests/e2e/test_boards.py` compares a card on real Talos."""
 
+from dataclasses import replace
+from unittest.mock import Mock
+
 import pytest
 
 from portkey_migrate.core.errors import Blocked
@@ -11,7 +14,9 @@ from portkey_migrate.core.model.talos_settings import plan_problems
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.machines import recipes
 from portkey_migrate.machines.talos import boards
+from portkey_migrate.machines.talos.checks import talos_configuration_is_valid
 from portkey_migrate.machines.talos.steps import ReplaceK3s
+from portkey_migrate.systems.talos.configuration import Setup
 
 INSTALLER = f"factory.talos.dev/metal-installer/{'a' * 64}:v1.14.1"
 OLD = Hardware(disks=(Disk("/dev/mmcblk0", 63_864_569_856, has_k3s=True), Disk("/dev/sda", 10**12)))
@@ -91,3 +96,21 @@ def test_control_planes_need_different_host_names():
     first = node("k3s.attic.lan")
     assert plan_problems(plan_with(first, node("nuc.attic.lan")), first) == []
     assert "only one can become a control plane" in plan_problems(plan_with(first, node("k3s.shed.lan")), first)[0]
+
+
+@pytest.mark.parametrize("setting", ["registerWithFQDN", "disableDefault"])
+@pytest.mark.parametrize("name", ["pi", "pi.home.arpa"])
+def test_domain_stays_in_the_name_and_is_not_searched(name, setting):
+    setup = Setup.of(node(name), plan_with(node(name)), address="192.168.1.5/24", mac="02:00:00:00:00:05", disk="/dev/mmcblk0")
+    assert (f'"{setting}": true' in setup.patch()) == ("." in name)
+
+
+def test_own_configuration_is_refused_until_it_keeps_the_domain(tmp_path):
+    file = tmp_path / "pi.yaml"
+    file.write_text("machine: {type: controlplane}")
+    board = replace(node("pi.home.arpa"), config=str(file))
+    talosctl = Mock(version=lambda: "v1.14.1", refusal_of=lambda _: "")
+    context = Mock(node=board, plan=plan_with(board), system=lambda _: talosctl)
+    assert "registerWithFQDN: true" in talos_configuration_is_valid.run(context).fix
+    file.write_text("machine: {type: controlplane, kubelet: {registerWithFQDN: true}}")
+    assert talos_configuration_is_valid.run(context).verdict == "ok"

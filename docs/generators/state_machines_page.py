@@ -41,7 +41,7 @@ If none does, all checks run, and each result is shown and recorded. Otherwise t
 - A check that is only for a product or a kind of data is left out where it does not apply.
 - If a method skips states, its arrow has the guards of all arrows that it replaces.
 - No check runs on an arrow that leaves a state in which users are down. The checks that are needed then are steps of the recipe.
-- Each task has other checks, so they are steps of its recipe. The diagram has them in a note. A task with `check:` runs the one that it names.
+- Each task has other checks, so they are steps of its recipe. The diagram has them in a note. A task with `done: CHECK` runs that check.
 - An interrupted transition runs its checks again, unless it has begun to change something after its last confirmation. An interrupted rollback
   continues without guards."""
 

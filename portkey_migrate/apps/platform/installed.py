@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Task, flatten, unflatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.tasks import Words
-from portkey_migrate.core.plan.secrets import has_secret, is_secret_key
+from portkey_migrate.core.plan.secrets import looks_secret
 from portkey_migrate.systems import helm
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.helm_values import ChartValues, documents_in_file, read_values
@@ -75,15 +75,6 @@ def _running(release: ObjectKey, context: Context) -> ChartValues | None:
         if not error.status:
             raise
         return None
-
-
-def looks_secret(value: Any) -> bool:
-    """Whether nested values or manifests have a Secret, a key such as `password`, a variable of such a name, or a text like a token."""
-    if isinstance(value, Mapping):
-        pairs = (*value.items(), (value.get("name"), value.get("value")))
-        is_named = any(is_secret_key(str(key)) and text and not isinstance(text, (bool, Mapping)) for key, text in pairs)
-        return is_named or value.get("kind") == "Secret" or looks_secret(list(value.values()))
-    return any(map(looks_secret, value)) if isinstance(value, list) else isinstance(value, str) and has_secret(value)
 
 
 # ---- the files that commands name ----

@@ -304,7 +304,7 @@ class Commands(System):
             self._secrets = self.settings.secret_values(self.ports.run, self.contexts())
         for secret in self._secrets:
             text = text.replace(secret, secrets.HIDDEN)
-        return secrets.hide(masked_text(text, hidden))
+        return masked_text(text, hidden)
 
     # ---- files ----
 

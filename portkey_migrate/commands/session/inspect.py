@@ -380,7 +380,7 @@ def _planned_apps(home: Home, folder: Path) -> tuple[set[str], set[str]]:
     settings = _values(shared_file(folder / "phases", "migration"))
     plan = replace(
         _empty_plan(home.name, folder),
-        source=Cluster("k3s", products={"gitops": str(value_at(settings, "source.gitops") or home.products[0].gitops)}),
+        source=Cluster("k3s", products={"gitops": str(value_at(settings, "source.gitops") or home.products[0].gitops).lower()}),
         apps={name: draft_app(name, entry) for name, entry in entries.items()},
         leave_behind={"objects": texts_at(settings, "leave-behind.objects")},
     )

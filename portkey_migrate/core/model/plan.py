@@ -251,6 +251,7 @@ class Plan:
     home: str  # the folder that holds phases/
     doubts: tuple[str, ...] = ()  # open questions about the plan, shown by `migrate lint`
     places: Mapping[str, str] = field(default_factory=dict)  # `doubts.0`, `source.pods` → file:line, for the warnings of `migrate lint`
+    likely_secrets: tuple[str, ...] = ()  # file:line of each
     etcd_snapshots: str = ""  # the folder on the operator's machine that keeps snapshots of both clusters' etcd
     database_dumps: str = ""  # the folder on the operator's machine that keeps dumps of databases
     notify: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # channel → the kinds of messages that it gets

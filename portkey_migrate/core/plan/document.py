@@ -14,8 +14,9 @@ from typing import Any
 
 import yaml
 
-from portkey_migrate.core.plan import secrets
+from portkey_migrate.core.plan import pasted, secrets
 from portkey_migrate.core.plan.faults import Fault
+from portkey_migrate.core.plan.secrets import Certainty
 from portkey_migrate.core.sizes import MIB
 
 Loc = Sequence[str | int]
@@ -79,6 +80,7 @@ class Document:
     value: Any = None
     faults: list[Fault] = field(default_factory=list)
     root: Any = None
+    lines_with_likely_secrets: list[int] = field(default_factory=list)
     _converted: dict[int, Any] = field(default_factory=dict)
     _merged: dict[int, list[Any]] = field(default_factory=dict)  # mapping → the mappings whose keys it gets with `<<`
     _keys: dict[int, dict[str, tuple[Any, Any]]] = field(default_factory=dict)  # cache: mapping → key → its position and its value
@@ -190,12 +192,14 @@ def read(file: str, data: bytes) -> Document:
     if len(data) > _MAX_SIZE:
         return Document(file, faults=[Fault(file, 1, 1, "", f"is larger than {_MAX_SIZE // MIB} MiB, the limit for a file of a plan")])
     try:
-        text = data.decode("utf-8-sig")
+        text = pasted.as_yaml(data.decode("utf-8-sig"))
     except UnicodeDecodeError as error:
         before = data[: error.start]
         return Document(file, faults=[Fault(file, before.count(b"\n") + 1, error.start - before.rfind(b"\n"), "", "is not UTF-8")])
     document = Document(file)
-    document.faults += [Fault(file, *_line_and_column(text, start), "", _SECRET_FOUND, secret=True) for start, _ in secrets.spans(text)]
+    for match in secrets.matches(text, Certainty.SURE):
+        document.faults.append(Fault(file, *_line_and_column(text, match.start()), "", _SECRET_FOUND, secret=True))
+    document.lines_with_likely_secrets = sorted({_line_and_column(text, match.start())[0] for match in secrets.matches(text, Certainty.LIKELY)})
     try:
         document.root = yaml.compose(text, _Parser)
     except yaml.YAMLError as error:
@@ -229,14 +233,17 @@ def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
     message = str(getattr(error, "problem", "") or getattr(error, "reason", "") or "cannot be read")
     problem = re.sub(r"(['\"`])(.*?)\1", lambda quote: quote[0] if re.fullmatch(r"[^\w]+|<[a-z ]+>", quote[2]) else "…", message, flags=re.DOTALL)
     line, column = (mark.line + 1, mark.column + 1) if mark is not None else (1, 1)
-    if re.match(r" *\t", "".join(text.split("\n")[line - 1 : line])):
+    content = "".join(text.split("\n")[line - 1 : line])
+    if re.match(r" *\t", content):
         problem = "the line is indented with a tab; use spaces"
+    elif content.lstrip().startswith("```"):
+        problem = "the line is a fence of Markdown; remove it"
     return Fault(file, line, column, "", f"invalid YAML: {problem}")
 
 
 def _hide_secrets(file: str, node: Any, loc: tuple[str, ...], seen: set[int]) -> Iterator[Fault]:
     """Replaces each secret in the tree, so that no later message can contain it, and reports its position."""
-    if isinstance(node, yaml.ScalarNode) and secrets.has_secret(node.value):
+    if isinstance(node, yaml.ScalarNode) and secrets.has_secret(node.value, Certainty.SURE_IN_A_VALUE):
         node.value = secrets.HIDDEN
         yield Fault(file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(loc), _SECRET_FOUND, secret=True)
     if isinstance(node, yaml.ScalarNode) or id(node) in seen or len(loc) > _MAX_DEPTH:

@@ -82,6 +82,9 @@ def _kebab(name: str) -> str:
     return name.rstrip("_").replace("_", "-")
 
 
+#: For a choice among words of `migrate`, which are all in lower case.
+_ANY_CASE = BeforeValidator(lambda value: value.lower() if isinstance(value, str) else value)
+Choice = Annotated[str, _ANY_CASE]  # the loader knows the words
 Name = Annotated[
     str,
     _matches(NAME, "should be a Kubernetes name (lower-case letters, digits and dashes)"),
@@ -121,10 +124,11 @@ Commands = Annotated[
 Done = Annotated[
     Any,
     BeforeValidator(
-        lambda value: value if isinstance(value, str) else _words(value), json_schema_input_type=str | Annotated[list[str], Field(min_length=1)]
+        lambda value: value.lower() if isinstance(value, str) else _words(value),
+        json_schema_input_type=str | Annotated[list[str], Field(min_length=1)],
     ),
 ]
-Needs = dict[str, str]  # the loader checks the names, when it has read all files
+Needs = dict[str, Choice]  # the loader checks the names, when it has read all files
 Address = Annotated[str, AfterValidator(_address)]
 MacAddress = Annotated[
     str, _matches(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}", "should be a MAC address such as bc:24:11:ad:b2:f3"), AfterValidator(str.lower)
@@ -179,8 +183,8 @@ class ClusterEntry(Entry):
     services: Annotated[str, AfterValidator(_network)] | None = None
     kubernetes: Text | None = Field(None, description="Version.")
 
-    gitops: Name = Field("argocd", description="The GitOps engine that deploys the apps.")
-    ingress: Name = Field("ingress-nginx", description="The ingress controller that the users reach.")
+    gitops: Annotated[Name, _ANY_CASE] = Field("argocd", description="The GitOps engine that deploys the apps.")
+    ingress: Annotated[Name, _ANY_CASE] = Field("ingress-nginx", description="The ingress controller that the users reach.")
     argocd_namespace: Name = Field(PlatformNames.argocd_namespace, description="The namespace of the Applications of Argo CD.")
     ingress_service: NamespacedName = Field(PlatformNames.ingress_service, description="The Service of the ingress, as NAMESPACE/NAME.")
     volumes: Text | None = Field(None, description="Has no effect: each volume has its own way.", json_schema_extra={"deprecated": True})
@@ -197,7 +201,7 @@ class ClusterEntry(Entry):
 
 
 class SourceEntry(ClusterEntry):
-    kind: Literal["k3s"]
+    kind: Annotated[Literal["k3s"], _ANY_CASE]
     timezone: Annotated[str, AfterValidator(_zone_of_k3s)] | None = Field(
         None, description="Time zone of K3s. CronJobs and Pods that follow it keep it on Talos.", examples=["Europe/Berlin"]
     )
@@ -225,7 +229,7 @@ class MachineEntry(Entry):
 
 
 class TargetEntry(ClusterEntry):
-    kind: Literal["talos"]
+    kind: Annotated[Literal["talos"], _ANY_CASE]
     talos: Text | None = Field(None, description="Version.")
     takes_over_vip: Address | None = Field(
         None, description="The virtual address of the API of K3s. `migrate finish` adds it to the control planes, which keep `vip`."
@@ -248,10 +252,10 @@ class NodeEntry(MachineEntry):
 
     vm: Annotated[int, Field(ge=100, description="VM id in Proxmox VE")] | None = None
     mac: MacAddress | None = Field(None, description="MAC address by which a machine without `vm` is recognized.")
-    board: Annotated[Text, Field(json_schema_extra={"enum": list(BOARDS)})] | None = Field(
+    board: Annotated[Text, Field(json_schema_extra={"enum": list(BOARDS)}), _ANY_CASE] | None = Field(
         None, description="Talos' overlay for a single-board computer. You write Talos to a new card or disk, and swap it for that of K3s."
     )
-    becomes: Literal["controlplane", "worker"]
+    becomes: Annotated[Literal["controlplane", "worker"], _ANY_CASE]
     agent: bool = Field(default=False, description="It is an agent of K3s, so `migrate lint` does not count it as a member of etcd.")
     new: NewNode | None = None
     install_disk: Annotated[str, _matches(r"/dev/\S+", "should be a disk such as /dev/nvme1n1")] | None = Field(
@@ -348,7 +352,7 @@ class MigrationFile(Entry):
     nodes: dict[NodeName, NodeEntry] = Field(default_factory=dict)
     node_names: dict[NodeName, NodeName] = Field(default_factory=dict, description="For a node of K3s: the node of Talos that stands for it.")
     leave_behind: LeaveBehindEntry = Field(LeaveBehindEntry(), description="Data that may be lost when the machines get Talos.")
-    components: dict[Name, Literal["carry", "leave"]] = Field(
+    components: dict[Name, Annotated[Literal["carry", "leave"], _ANY_CASE]] = Field(
         default_factory=dict, description="For a component of K3s: whether the tasks that name it in `component` are part of the plan."
     )
     copy_kinds: list[KindName] = Field(
@@ -369,8 +373,11 @@ class MigrationFile(Entry):
         description="What may stop working with a move. Any other known loss blocks it. Without this key, a loss is only named in the question.",
         examples=[["app/plex:host-ports"]],
     )
-    notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)})]], Field(min_length=1)]] = Field(
-        default_factory=dict, description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan."
+    notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)}), _ANY_CASE]], Field(min_length=1)]] = (
+        Field(
+            default_factory=dict,
+            description="Channels, each with the messages that it gets. Their addresses are in your own settings, not in the plan.",
+        )
     )
     doubts: list[Text] = Field(default_factory=list, description="Open questions. `migrate lint` repeats each one until you delete its line.")
 
@@ -380,7 +387,7 @@ class AtOnce(Entry):
     cutover: Annotated[int, Field(ge=1)] = 1
 
 
-Trial = Literal["run", "accept-failure", "skip"]
+Trial = Annotated[Literal["run", "accept-failure", "skip"], _ANY_CASE]
 _TRIAL = (
     "`run`: the app is tried on Talos before its downtime, and a failure stops its move. `accept-failure`: it moves all the same. "
     "If everything moves at once, only `migrate try app NAME` starts a trial."
@@ -429,7 +436,7 @@ class SelectorEntry(Entry):
 
 
 VolumeName = Annotated[str, _matches(r"/.+|[a-z0-9-]+/[a-z0-9.-]+", "should be NAMESPACE/CLAIM, or the /FOLDER of a node")]
-Way = Literal["rebind", "remount", "copy", "disk"]
+Way = Annotated[Literal["rebind", "remount", "copy", "disk"], _ANY_CASE]
 
 
 class VolumeEntry(Entry):
@@ -448,7 +455,7 @@ def _short_for(key: str, accepted: Any) -> BeforeValidator:
 
 
 DatabaseName = Annotated[str, _matches(r"[a-z0-9.-]+(/[a-z0-9-]+)?", "should be WORKLOAD or WORKLOAD/CONTAINER")]
-DatabaseEngine = Literal["postgres", "mariadb", "none"]
+DatabaseEngine = Annotated[Literal["postgres", "mariadb", "none"], _ANY_CASE]
 
 
 class DatabaseEntry(Entry):
@@ -477,7 +484,7 @@ FieldPath = Annotated[
 class AppEntry(Entry):
     """An app. All of its workloads move together."""
 
-    method: str = Field(description="How the app and its data are moved.")
+    method: Choice = Field(description="How the app and its data are moved.")
     select: Annotated[list[SelectorEntry], Field(min_length=1)] | None = Field(
         None, description="Its workloads. Default: those of the namespace that has its name, or to which GitOps deploys it."
     )
@@ -493,7 +500,7 @@ class AppEntry(Entry):
         "part of each name. null: the app does not speak HTTP.",
     )
     usb: UsbEntry | None = Field(None, description="A USB device that the app needs on Talos, for a VM of Proxmox VE.")
-    while_stopped: dict[Literal["talos", "k3s"], Text] = Field(
+    while_stopped: dict[Annotated[Literal["talos", "k3s"], _ANY_CASE], Text] = Field(
         default_factory=dict,
         description="A question about something that you do while the app is stopped, such as plugging in a device.",
     )
@@ -520,9 +527,11 @@ class AppEntry(Entry):
     keep_replaced_in: Name | None = Field(
         None, description="A claim on K3s, in the namespace of the volumes, for what a copy back replaces. Default: a new claim for each volume."
     )
-    in_memory: dict[Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")], Literal["cache", "data"]] = Field(
-        default_factory=dict,
-        description="For each workload whose Redis or Valkey saves to no claim. `cache`: its keys may end. `data`: they may not.",
+    in_memory: dict[Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")], Annotated[Literal["cache", "data"], _ANY_CASE]] = (
+        Field(
+            default_factory=dict,
+            description="For each workload whose Redis or Valkey saves to no claim. `cache`: its keys may end. `data`: they may not.",
+        )
     )
     accept_lost_acls: bool = Field(default=False, description="Copy the files also to a volume of Talos that cannot store their ACLs.")
     concurrent_shares: list[NfsFolder] = Field(
@@ -532,7 +541,7 @@ class AppEntry(Entry):
     called: bool = Field(default=True, description="Whether other apps may call it. If not, Talos gets no relay for it before its own move.")
     window: OutageWindow | None = Field(None, description="When a downtime may begin.")
     tell: Text | None = Field(None, description="What users of the app should know.")
-    silent_node: Literal["ask", "blocklist"] = Field(
+    silent_node: Annotated[Literal["ask", "blocklist"], _ANY_CASE] = Field(
         "ask", description="What to do if the source's node does not answer: ask the operator, or block its access to Ceph after 20 seconds."
     )
     needs: Needs = Field(default_factory=dict)
@@ -551,11 +560,11 @@ class ItemEntry(Entry):
     app: str | None = None
     node: str | None = None
     task: Name | None = None
-    to: str | None = Field(None, description="The state to reach. Default: `committed` for an app, `joined` for a node.")
+    to: Choice | None = Field(None, description="The state to reach. Default: `committed` for an app, `joined` for a node.")
     ask: Text | None = Field(None, description="Makes the task a question that the operator has to confirm.")
     run: Commands | None = Field(None, description="Your own command as a list of words, or a list of such commands.")
     done: Done | None = Field(None, description="When the task is done: the name of a check, or a command that exits with 0 then.")
-    seen: str | None = Field(None, description="An alias of `done` with the name of a check.", json_schema_extra={"deprecated": True})
+    seen: Choice | None = Field(None, description="An alias of `done` with the name of a check.", json_schema_extra={"deprecated": True})
     timeout: Duration | None = Field(None, description="Limit for the commands in `run`, and again for `done` after them. Default: 10m.")
     undo: Commands | None = Field(None, description="Command for a rollback. Without it, a rollback leaves in place what `run` has installed.")
     component: Name | None = Field(None, description="The task is part of the plan only if `components` in migration.yaml carries this one.")
@@ -573,7 +582,7 @@ class PhaseFile(Entry):
     goal: Text
     needs: Needs = Field(default_factory=dict)
     do: Annotated[list[Row], Field(min_length=1)]
-    done_when: list[str] = Field(default_factory=list, description="Checks that must succeed at the end of the phase.")
+    done_when: list[Choice] = Field(default_factory=list, description="Checks that must succeed at the end of the phase.")
     soak: Duration = 0.0
     accept: dict[str, Text] = Field(
         default_factory=dict, description="Accepted warnings of `migrate lint`. The value says why, by whom and until when."

@@ -25,9 +25,10 @@ class Fault:
     is_undecided: bool = False  # the value is a `decide:` that the operator has yet to answer
 
     def __str__(self) -> str:
-        where = f"{self.path}: " if self.path else ""
-        got = f" (got {self.got})" if self.got else ""
-        return secrets.hide(f"{self.file}:{self.line}:{self.column}: {where}{self.what}{got}")
+        """Each part is filtered alone, because after a path such as `password-file:` the message would be taken for a secret."""
+        where = f"{secrets.hide(self.path)}: " if self.path else ""
+        got = f" (got {secrets.hide(self.got)})" if self.got else ""
+        return f"{self.file}:{self.line}:{self.column}: {where}{secrets.hide(self.what)}{got}"
 
 
 def messages(faults: Iterable[Fault]) -> list[str]:

@@ -110,6 +110,7 @@ class _Loader:
         self.is_draft = is_draft
         self.undecided: list[str] = []  # of a draft
         self.faults: list[Fault] = []
+        self.likely_secrets: list[str] = []
         self.hash = hashlib.sha256()
         self.tasks: dict[str, Task] = {}
         self.components: dict[str, Any] = {}  # as they are written, so also those that are not decided yet
@@ -173,6 +174,7 @@ class _Loader:
             home=str(self.folder),
             doubts=tuple(migration.doubts),
             places=_places(migration_document, len(migration.doubts)),
+            likely_secrets=tuple(self.likely_secrets),
             etcd_snapshots=migration.etcd_snapshots or "",
             database_dumps=migration.database_dumps or "",
             helper_images=migration.helper_images.model_dump(by_alias=True, exclude_none=True),
@@ -207,6 +209,7 @@ class _Loader:
         self.hash.update(f"{path.name}\0{len(data)}\0".encode())
         self.hash.update(data)
         made = document.read(file, data)
+        self.likely_secrets += [f"{file}:{line}" for line in made.lines_with_likely_secrets]
         if self.is_draft and made.faults and all(fault.is_undecided for fault in made.faults):
             self.undecided += [fault.path for fault in made.faults]
             return replace(made, value=with_stand_ins(made.value))
@@ -354,7 +357,7 @@ class _Loader:
         if name is not None and name not in self.components:
             what = f"`components` in migration.yaml lacks this name{did_you_mean(name, self.components)}"
             self.faults.append(doc.fault((*loc, "component"), what, repr(name)))
-        return name is not None and self.components.get(name) == "leave"
+        return name is not None and plan_names.is_left(self.components, name)
 
     def _task(self, name: str, entry: ItemEntry, doc: Document, loc: Loc, order: Order) -> None:
         kind, text = aliases.TASKS.get(name, name), ""

@@ -40,13 +40,18 @@ class Names:
 def by_kind(migration: Document, apps: Document, phases: Sequence[tuple[str, Document]]) -> dict[str, dict[str, bool]]:
     """Kind → name → whether it is a new machine. Tasks are declared where a phase names them."""
     components = mapping(migration.value, "components")
-    items = (item for _, phase in phases for item in _items(phase) if components.get(str(item.get("component"))) != "leave")
+    items = (item for _, phase in phases for item in _items(phase) if not is_left(components, str(item.get("component"))))
     return {
         "phase": dict.fromkeys((name for name, _ in phases), False),
         "node": {name: isinstance(node, dict) and node.get("new") is not None for name, node in mapping(migration.value, "nodes").items()},
         "app": dict.fromkeys(mapping(apps.value, "apps"), False),
         "task": {item["task"]: False for item in items if isinstance(item.get("task"), str)},
     }
+
+
+def is_left(components: Mapping[str, Any], name: str) -> bool:
+    """Whether a component stays on K3s, by the raw data of `components`."""
+    return str(components.get(name)).lower() == "leave"
 
 
 def read_subject_names(folder: Path) -> list[str]:

@@ -138,6 +138,11 @@ def _people_know_of_an_outage(plan: Plan) -> Iterator[Found]:
             yield app.where, "", f"app {app.name} has a window, but no text for its users; add `tell`"
 
 
+def _plan_has_no_secrets(plan: Plan) -> Iterator[Found]:
+    for where in plan.likely_secrets:
+        yield where, "", "this line seems to have a secret in plain text; if so, remove it, and replace the secret if this file is in Git"
+
+
 def _place(plan: Plan, key: str) -> str:
     return plan.places.get(key, "phases/migration.yaml:1")
 
@@ -155,5 +160,6 @@ RULES: dict[str, Callable[[Plan], Iterator[Found]]] = {
         _the_last_k3s_server_goes_last,
         _every_app_has_its_turn,
         _people_know_of_an_outage,
+        _plan_has_no_secrets,
     )
 }

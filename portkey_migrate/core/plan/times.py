@@ -26,7 +26,7 @@ EXPECTED_DURATION = "should be a duration such as 3m, 1h30m or 7d"
 
 def seconds(text: object) -> float:
     """Parses a duration, to whole seconds. Raises `ValueError` with the expected format."""
-    match = _SHAPE.fullmatch(text) if isinstance(text, str) and len(text) <= _LONGEST else None
+    match = _SHAPE.fullmatch(text.replace("\u00a0", " ")) if isinstance(text, str) and len(text) <= _LONGEST else None
     total = round(sum(float(number) * unit for number, unit in zip(match.groups(), _UNITS, strict=True) if number)) if match else None
     if total is None or total > _CENTURY:
         raise ValueError(EXPECTED_DURATION)

@@ -16,6 +16,7 @@ from typing import Any
 
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import escape_key
+from portkey_migrate.core.plan.secrets import HIDDEN, hide
 
 _PREFIX = "hmac:"
 #: `kubectl apply` stores the complete object in this annotation, with its values.
@@ -67,33 +68,15 @@ def _decoded(stored: str) -> bytes:
 
 # ---- secrets in a text ----
 
-MASK = "***"
 _SHORTEST = 4  # characters; a shorter value such as `1` or `db` is only replaced where it is a whole word
-
-#: In this order: `Authorization: Bearer abc` needs the second pattern before the third.
-_CREDENTIALS = (
-    (re.compile(r"(://)[^\s/]*@"), rf"\1{MASK}@"),
-    (re.compile(r"(?i)\b(bearer|basic)\s+[^\s\"',;]+"), rf"\1 {MASK}"),
-    (
-        re.compile(
-            r"""(?ix) ( (?:password|passwd|passphrase|pwd|secret|token|api[_-]?key|access[_-]?key|private[_-]?key|credentials?|authorization|cookie)
-            [\w.-]* \\?["']? \s* [=:] \s* )
-            (?: (?P<quote>\\?["']) (?:(?!(?P=quote))(?:\\.|[^\\\n]))* (?P=quote) | (?:bearer|basic)\s+\S+ | \S+ )"""
-        ),
-        rf"\1{MASK}",
-    ),
-    (re.compile(r"\beyJ[\w-]{8,}\.[\w-]+(?:\.[\w-]*)?"), MASK),  # a JSON web token
-)
 
 
 def masked_text(text: str, secrets: Iterable[Mapping[str, Any]]) -> str:
     """The text without the values of these Secrets, their lines and their base64 forms, and without obvious credentials."""
     values = {form for secret in secrets for stored in (secret.get("data") or {}).values() for form in _forms(str(stored or "")) if form in text}
     for value in sorted(values, key=lambda value: (-len(value), value)):  # a value can be a part of another one
-        text = text.replace(value, MASK) if len(value) >= _SHORTEST else re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", MASK, text)
-    for pattern, replacement in _CREDENTIALS:
-        text = pattern.sub(replacement, text)
-    return text
+        text = text.replace(value, HIDDEN) if len(value) >= _SHORTEST else re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", HIDDEN, text)
+    return hide(text)
 
 
 def _forms(stored: str) -> Iterator[str]:

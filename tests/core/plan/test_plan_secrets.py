@@ -7,7 +7,10 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
-from portkey_migrate.core.plan import secrets
+from portkey_migrate.core.plan import rules, secrets
+from portkey_migrate.core.plan.loader import load
+from portkey_migrate.systems.kube.secret import masked_text
+from tests.core.plan.conftest import FILES, NAMES
 
 Files = Mapping[str, str | bytes | None]
 Faults = Callable[[Files], list[str]]
@@ -97,3 +100,52 @@ def test_other_text_is_not_taken_for_a_secret(text: str) -> None:
 )
 def test_secret_is_recognized_by_the_last_word_of_its_key(name: str, *, expected: bool) -> None:
     assert secrets.is_secret_key(name) is expected
+
+
+LIKELY = [
+    "DB_PASSWORD=example-word",
+    "PGPASSWORD=example-word",
+    '{"password": "example-word"}',
+    "Authorization: Basic example-word",
+    "Cookie: a=1; id=example-word",
+]
+
+
+@pytest.mark.parametrize("text", [*LIKELY, "ghp_exampleword", "hvs.example-word", "AGE-SECRET-KEY-1exampleword", "AKIAexample123456789"])
+def test_logs_messages_and_git_have_the_same_filter(text):
+    assert "example" not in secrets.hide(text)
+    assert masked_text(text, ()) == secrets.hide(text)
+    assert secrets.looks_secret({"args": [text]})
+
+
+@pytest.mark.parametrize("line", [*(f"tell: '{text}'" for text in LIKELY), "# password: example-word"])
+def test_likely_secret_in_a_plan_only_warns(line, write):
+    plan = load(write({"apps.yaml": f"{FILES['apps.yaml']}    {line}\n"}), NAMES)
+    (warning,) = rules.lint(plan)
+    assert warning.startswith("phases/apps.yaml:9: plan-has-no-secrets: ")
+    assert "example" not in warning
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "external-secrets:v0.9.1",
+        "ssh://git@host/home",
+        "with basic authentication",
+        "DB_PASSWORD=$WORD",
+        "auth.existingSecret=name",
+        "onepassword: carry",
+    ],
+)
+def test_names_and_references_may_go_into_git(text):
+    assert not secrets.looks_secret([text])
+
+
+def test_public_key_does_not_excuse_its_neighbours():
+    element = {"path": "aB3x" * 10}
+    assert not secrets.looks_secret([element], ["path"])
+    assert secrets.looks_secret([{**element, "password": "word"}], ["path"])
+
+
+def test_overlapping_matches_leave_the_text_after_them():
+    assert secrets.hide(f"token=ghp_{'a1' * 18} was refused") == "token=*** was refused"

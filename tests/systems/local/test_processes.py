@@ -109,7 +109,7 @@ def test_log_contains_the_output_without_secrets(commands: Callable[[], Commands
     text = file.read_text()
     assert (file.name, file.stat().st_mode & 0o777) == ("install-1.log", 0o600)
     assert "\nfirst\n" in text
-    assert "\ntoken (not shown)\npassword: ***\n(a line of 9999 characters)\n" in text
+    assert "\ntoken ***\npassword: ***\n(a line of 9999 characters)\n" in text
     assert TOKEN not in text + str(console.events)
     assert "hunter22" not in text + str(console.events)
     assert "third" not in text

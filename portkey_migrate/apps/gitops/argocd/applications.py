@@ -13,8 +13,8 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import shell_word
-from portkey_migrate.systems.kube.secret import masked_text
 
 REFRESH: Fields = {annotation_path("argocd.argoproj.io/refresh"): "normal"}
 IN_CLUSTER = "https://kubernetes.default.svc"
@@ -98,7 +98,7 @@ def progress_of(application: Object) -> CheckResult:
 
 def words_of(message: str) -> str:
     """A message of Argo CD as it can be shown and recorded."""
-    return masked_text(_NOT_SHOWN.sub("", " ".join(message.split())), ())[:_LONGEST_MESSAGE]
+    return hide(_NOT_SHOWN.sub("", " ".join(message.split())))[:_LONGEST_MESSAGE]
 
 
 def _condition(application: Object, *types: str) -> str:

@@ -5,10 +5,9 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
-from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, annotations_of
@@ -26,12 +25,11 @@ from portkey_migrate.apps.gitops.argocd.applications import (
 )
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest, Location, TalosFolder
 from portkey_migrate.apps.platform.carried import installation_of
-from portkey_migrate.apps.platform.installed import looks_secret
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.plan.secrets import hide
+from portkey_migrate.core.plan.secrets import looks_secret
 from portkey_migrate.systems.helm import Installation, address_requests, texts_in
 from portkey_migrate.systems.kube.helm_values import UNREADABLE, chart_source, overridden_spec, overridden_values
 
@@ -222,7 +220,7 @@ def _for_file(kind: str, manifest: Object, public: Sequence[str]) -> tuple[Objec
     generators = spec.get("generators") or ()
     templates = (spec.get("template"), *(settings.get("template") for _, settings in generators_in(generators)))
     has_inline = "templatePatch" in spec or any(any(_inline_fields(value_at(template, "spec") or {}, ())) for template in templates)
-    return None if would_lose or has_inline or _looks_secret(generators) or any(map(_LOGIN.search, texts_in(spec))) else spec, inline
+    return None if would_lose or has_inline or looks_secret(generators, _PLACES) or any(map(_LOGIN.search, texts_in(spec))) else spec, inline
 
 
 def _inline_fields(spec: Object, public: Sequence[str]) -> Iterator[str]:
@@ -235,11 +233,5 @@ def _inline_in(settings: Object, parent: str, public: Sequence[str]) -> Iterator
     for field, value in settings.items():
         if parent == "source" and field in _PLAIN_FIELDS:
             yield from (f"source.{path}" for path in _inline_in(value or {}, field, public))
-        elif value and value not in public and (field not in _PLAIN_FIELDS[parent] or _looks_secret({field: value})):
+        elif value and value not in public and (field not in _PLAIN_FIELDS[parent] or looks_secret({field: value}, _PLACES)):
             yield f"{parent}.{field}"
-
-
-def _looks_secret(value: Any) -> bool:
-    if isinstance(value, Mapping):
-        return any(_looks_secret(inner) for field, inner in value.items() if field not in _PLACES)
-    return any(map(_looks_secret, value)) if isinstance(value, list) else isinstance(value, str) and hide(value) != value

@@ -13,8 +13,8 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, kind_name
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
+from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube.secret import masked_text
 
 KUSTOMIZATION, RELEASE = "Kustomization", "HelmRelease"
 SUSPEND = "spec.suspend"
@@ -95,7 +95,7 @@ def progress_of(manifest: Object, outdated: Iterable[str] = ()) -> CheckResult:
     generations = (value_at(manifest, "status.observedGeneration"), ready.get("observedGeneration"))
     observed = next((number for number in (generations if ready.get("status") == "True" else generations[::-1]) if number is not None), None)
     is_current = observed == value_at(manifest, "metadata.generation")
-    message = masked_text(" ".join(str(ready.get("message", "")).split()), ())[:_LONGEST_MESSAGE] if is_current else ""
+    message = hide(" ".join(str(ready.get("message", "")).split()))[:_LONGEST_MESSAGE] if is_current else ""
     if is_current and ready.get("status") == "True":
         return ok(message or "is ready", cluster="target")
     if is_current and ready.get("status") == "False" and not any(words in message for words in (*_PASSING, *outdated)):

@@ -8,9 +8,10 @@ from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, deployer_of, named_by, source_of
 from portkey_migrate.apps.gitops.folder import ROOT, FolderRequest
 from portkey_migrate.apps.platform.carried import stored_release
-from portkey_migrate.apps.platform.installed import InstalledRelease, looks_secret
+from portkey_migrate.apps.platform.installed import InstalledRelease
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.plan.secrets import looks_secret
 
 #: Flux has both since 2.3. With an earlier one, the releases stay with Helm.
 _RELEASE_API, _SOURCE_API = "helm.toolkit.fluxcd.io/v2", "source.toolkit.fluxcd.io/v1"

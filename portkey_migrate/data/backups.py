@@ -36,8 +36,8 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import shell_word
 from portkey_migrate.data.volumes.claims import CLASS, spec_of_copy
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 KEEPS = 3
 _KEPT = ("hourly", "daily", "weekly", "monthly", "yearly", "last")
@@ -89,8 +89,8 @@ def backup_is_real(context: Context, ref: Ref, source: Mapping[str, Any]) -> Che
     if result.passes:
         return result
     patch = ["patch", "replicationsource", ref.name, "--type=merge", "-p", '{"spec":{"trigger":{"manual":"again"}}}']
-    again = ["# for another backup; remove `manual` when it has ended:", f"kubectl {text.shell_line(['-n', ref.namespace, *patch])}"]
-    log = f"kubectl get replicationsource/{shell_word(ref.name)} -n {shell_word(ref.namespace)} -o jsonpath='{{.status.latestMoverStatus.logs}}'"
+    again = ["# for another backup; remove `manual` when it has ended:", KUBECTL.line(context, ref.system, ref.namespace, *patch)]
+    log = KUBECTL.line(context, ref.system, ref.namespace, "get", f"replicationsource/{ref.name}", "-o", "jsonpath={.status.latestMoverStatus.logs}")
     return result.changed(fix=[Fix(to_copy=line) for line in (log, *again)])
 
 

@@ -24,7 +24,7 @@ PURPOSES = {purpose.value: purpose for purpose in Purpose}
 #: The message of a result that a restored journal has only inferred from the clusters.
 DONE_ON_LOST_COMPUTER = "done on the lost computer"
 
-_CLUSTER_PROGRAMS = ("argocd", "ceph", "helm", "kubectl", "migrate", "pveum", "pvesh", "qm", "rbd", "talosctl")
+_CLUSTER_PROGRAMS = ("argocd", "ceph", "env", "flux", "helm", "kubectl", "migrate", "pveum", "pvesh", "qm", "rbd", "talosctl", "velero")
 _PROGRAMS = frozenset((*_CLUSTER_PROGRAMS, "$EDITOR", "chmod", "echo", "git", "kill", "mkdir", "pip", "pipx", "rm", "sh", "ssh", "sudo", "uv"))
 _BEGINS_A_FILE_EDIT = ("commit", ".yaml", "#", "image:")
 

@@ -12,7 +12,7 @@ from portkey_migrate.apps.assignment.reading import read_assignment, require_all
 from portkey_migrate.apps.images import digests_of
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.nodes.placement import device_of, is_selected, place, places_of
-from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, SHOW_REPLICAS
+from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, show_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, is_of_longhorn, name_of
@@ -34,8 +34,9 @@ from portkey_migrate.core.model.results import (
 )
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.steps import OnRollback, Retry
-from portkey_migrate.core.text import count, listed, shell_line, shell_word
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.machines.nodes import NodeStep
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers.record import read_answers
 
 
@@ -77,12 +78,12 @@ class Drain(_OfDrain):
         left = self.observe(change.ref, context, attempted=True).object or {}
         if left["blocked"]:
             names = ", ".join(left["blocked"])
-            remedy = Fix(to_copy=f"kubectl get pdb -n {shell_word(names.partition('/')[0])}")
+            remedy = Fix(to_copy=KUBECTL.line(context, self.side, names.partition("/")[0], "get", "pdb"))
             return block(f"their disruption budgets forbid every eviction: {names}", remedy)
         waiting = [*left["pods"], *left["ending"]]
         if not waiting and left.get("protected"):
             why = f"Longhorn protects {', '.join(left['protected'])} while {self.node} has an attached volume or a last replica"
-            fix = Fix(to_copy=SHOW_REPLICAS), f"If no app needs a last replica any more, {ALLOW_THE_DRAIN}"
+            fix = show_replicas(context, self.side), f"If no app needs a last replica any more, {ALLOW_THE_DRAIN}"
             return not_yet(why, None, "Longhorn to release the node", **{RETRY_AFTER: 2.0}).changed(fix=fix)
         if not waiting:
             return ok(f"no Pod is left on {self.node}")
@@ -225,14 +226,16 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
     values: dict[str, Any] = {"value": len(moving) - len(alone), "threshold": len(moving), "cluster": "both"}
     if alone:
         namespace, _, name = alone[0].partition("/")
-        remedy = Fix(to_copy=f"kubectl -n {shell_word(namespace)} get pod/{shell_word(name)}")
+        side = next(side for side, pod in moving if name_of(pod) == alone[0])
+        remedy = Fix(to_copy=KUBECTL.line(context, side, namespace, "get", f"pod/{name}"))
         return block(f"no controller creates these Pods again: {', '.join(alone)}", remedy, **values)
     blocked = [
         (side, pod) for side, pod in moving if is_blocked(budgets_of(pod, context.list(side, "PodDisruptionBudget"))) and not carries_traffic(pod)
     ]
     if not context.key and (protected := [pod for _, pod in blocked if is_of_longhorn(pod)]):
         deployments = (f"deploy/{labels_of(pod).get('app')}" for pod in protected)
-        fix = Fix(to_copy=shell_line(["kubectl", "-n", protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"]))
+        side = next(side for side, pod in blocked if pod is protected[0])
+        fix = Fix(to_copy=KUBECTL.line(context, side, protected[0]["metadata"]["namespace"], "scale", *deployments, "--replicas=2"))
         return block(f"Longhorn lets these Pods go only if each has a second one: {listed([*map(name_of, protected)])}", fix, **values)
     if restarted := [(side, pod) for side, pod in blocked if not is_of_longhorn(pod)]:
         names = ", ".join(sorted(name_of(pod) for _, pod in restarted))

@@ -10,6 +10,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, NodeInventory, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _REMOVE = f"metadata.annotations.{escape_key(REMOVE)}"
 
@@ -102,7 +103,8 @@ class RestoreLabelsAndTaints(Step):
     def desired(self, observed: Observation, context: Context) -> Fields:
         """A label that the Node has again keeps its new value."""
         if context.machine is None or observed.object is None:
-            raise Blocked(f"{CLUSTERS[self.ref(context).system]} has no node {self.node}", hint="kubectl get nodes")
+            side = self.ref(context).system
+            raise Blocked(f"{CLUSTERS[side]} has no node {self.node}", hint=KUBECTL.line(context, side, "", "get", "nodes"))
         labels, taints = labels_of(observed.object), value_at(observed.object, "spec.taints") or []
         wanted_labels, wanted_taints = self.wanted(context.machine)
         present = {(taint["key"], taint["effect"]) for taint in taints}

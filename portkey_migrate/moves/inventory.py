@@ -69,7 +69,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         **read_data(app, assignment, workloads, context, data),
     )
     inventory = replace(inventory, called=called_by_earlier_moves(inventory, context))
-    inventory = with_operators(app, replace(inventory, databases=_running_databases(inventory)), workloads, assignment, data)
+    inventory = with_operators(app, replace(inventory, databases=_running_databases(inventory)), workloads, assignment, context, data)
     _refuse_unmoved_claims(app, assigned, workloads, inventory)
     _refuse_equal_names(app, inventory)
     _refuse_twins(app, inventory, assignment)

@@ -36,7 +36,7 @@ def checked(objects, *, edition=3, hidden=(), volumes=(), zone="UTC", volume_typ
     context.clock = SimpleNamespace(now=lambda: datetime.fromisoformat("2026-12-10T12:00:00Z"))
     context.plan = replace(context.plan, accepted_losses=(), edition=edition, timezone=zone)
     context.inventory = replace(context.inventory, backups=(), volumes=(*context.inventory.volumes, *volumes))
-    context.systems["source"].kubectl = lambda: "kubectl --context attic"
+    context.systems["source"].kubectl = lambda: ("kubectl", "--context", "attic")
     context.systems["source"].hidden = set(hidden)
     return backup_is_fresh(context)
 

@@ -22,7 +22,7 @@ def context_of(inventory, objects):
         sides=("source", "target"),
         rolling_back=False,
         get=lambda ref: Observation(objects.get((ref.system, ref.kind))),
-        system=lambda _: SimpleNamespace(kubectl=lambda: "kubectl"),
+        system=lambda _: SimpleNamespace(kubectl=lambda: ("kubectl", "--context", "home")),
     )
 
 

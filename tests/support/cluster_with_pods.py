@@ -56,8 +56,8 @@ class Cluster(ToySystem, ContainerLogs):
             if ref.kind == kind
         ], ""
 
-    def kubectl(self) -> str:
-        return f"kubectl --context {self.side}"
+    def kubectl(self):
+        return ("kubectl", "--context", self.side)
 
     def read_request(self, method, path, what, query, body):
         """Answers a dry run."""

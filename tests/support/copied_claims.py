@@ -16,9 +16,6 @@ class Cluster(FakeCluster):
     def can_i(self, **_request):
         return {"allowed": self.allows_patches}
 
-    def kubectl(self):
-        return "kubectl"
-
 
 def manifest(kind, name, namespace="notes", metadata=None, **parts):
     return {"kind": kind, "metadata": {"name": name, "namespace": namespace, **(metadata or {})}, **parts}

@@ -12,6 +12,9 @@ from portkey_migrate.core.model.kind_names import BARE_KINDS, kind_name_of
 
 
 class ReadOnlySystem:
+    def kubectl(self):
+        return ("kubectl", "--context", "home")
+
     def watch(self, kind: str, namespace: str, since: str, timeout: float) -> None:
         raise AssertionError("a check never waits")
 
@@ -55,9 +58,6 @@ class FakeCluster(ReadOnlySystem):
     def all_objects(self) -> Mapping[str, Any]:
         served = [manifest for manifest in self.objects.values() if manifest["kind"] not in self.unserved]
         return all_objects(served, dict.fromkeys(self.hidden, "forbidden"))
-
-    def kubectl(self) -> str:
-        return "kubectl"
 
     def _require_served(self, kind: str) -> None:
         if kind in self.unserved:

@@ -26,6 +26,9 @@ class LoadedCluster:
         self.kinds = {kind: _served(kind, "v1") for kind, group in BARE_KINDS.items() if _is_built_in(group)}
         self.put(manifest("Namespace//kube-system"), manifest("Namespace//default"), *sorted(manifests, key=lambda found: found["kind"] != "Node"))
 
+    def kubectl(self):
+        return ("kubectl", "--context", self.name)
+
     def put(self, *manifests):
         """Adds or replaces objects."""
         for found in map(deepcopy, manifests):

@@ -112,8 +112,8 @@ class Cluster(FakeCluster):
         objects = [{"kind": obj["kind"], "resource": visible[obj["kind"]], "metadata": obj["metadata"]} for obj in matching]
         return {"kinds": list(SERVED_KINDS), "objects": objects, "forbidden": sorted(self.hidden)}
 
-    def kubectl(self) -> str:
-        return "kubectl --context talos"
+    def kubectl(self):
+        return ("kubectl", "--context", "talos")
 
 
 def closed_quota(**used: str) -> dict[str, Any]:

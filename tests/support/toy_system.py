@@ -84,6 +84,9 @@ class ToySystem:
     def version(self) -> Mapping[str, Any]:
         return {}
 
+    def kubectl(self):
+        return ("kubectl", "--context", "home")
+
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return [["toy", change.call, change.ref.name]]
 

@@ -51,7 +51,7 @@ def test_login_and_redirect_are_healthy_if_they_were_before(home, reply):
 @pytest.mark.parametrize(
     ("before", "now", "verdict", "message", "remedy"),
     [
-        (OK, BAD_GATEWAY, "not-yet", "before 200, now 502", "kubectl get pods -n speedtest"),
+        (OK, BAD_GATEWAY, "not-yet", "before 200, now 502", "kubectl --context talos -n speedtest get pods"),
         (LOGIN, NO_ROUTE, "not-yet", "before 401 (Basic login), now 404 (no route matches)", "a Middleware that it names"),
         ((404, {}, b'{"error": "no such page"}'), NO_ROUTE, "not-yet", "before 404, now 404 (no route matches)", "Ingress speedtest/speedtest"),
         (OK, FORBIDDEN, "not-yet", "before 200, now 403", "externalTrafficPolicy: Local"),

@@ -78,7 +78,7 @@ def test_lasting_refusal_ends_the_wait_of_a_downtime(clusters):
     clusters.source.get("Node", "metal0", "")["spec"]["podCIDR"] = str(K3S[0])
     clusters.target.get("Node", "metal2", "")["spec"]["podCIDR"] = str(TALOS[0])
     comparison = Comparison(clusters.context(), clusters.inventory, "app/vaultwarden", in_downtime=True)
-    request = Request("host", "host", lambda: list(differences(comparison.places[0], "target", Answer(200), Answer(400))))
+    request = Request("host", "host", lambda: list(differences(comparison.context, comparison.places[0], "target", Answer(200), Answer(400))))
     assert compare(comparison, "answers", [request], ANY_DIFFERENCE, "target").verdict == "not-yet"
     clusters.clock.sleep(10)
     result = compare(comparison, "answers", [request], ANY_DIFFERENCE, "target")

@@ -15,6 +15,7 @@ from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 def read_assignment(context: Context, app: App | None = None) -> Assignment:
@@ -33,7 +34,7 @@ def require_all_kinds(context: Context) -> None:
         raise Blocked(f"`migrate` may not list {listed(forbidden)} on K3s", why="apply the roles that `migrate roles` prints")
     for kind, why in unread.items():
         fix = "start the program that serves it. Delete its API only if nothing uses it, because a CRD takes its objects with it"
-        raise Blocked(f"K3s does not list {kind}: {why}", fix=Fix(fix, "kubectl get apiservices,crds"))
+        raise Blocked(f"K3s does not list {kind}: {why}", fix=Fix(fix, KUBECTL.line(context, "source", "", "get", "apiservices,crds")))
 
 
 def unassigned_objects(context: Context) -> list[str]:

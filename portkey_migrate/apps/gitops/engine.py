@@ -92,7 +92,7 @@ class GitOps:
         """
         return [], []
 
-    def progress(self, deployer: Object, /) -> CheckResult:
+    def progress(self, context: Context, deployer: Object, /) -> CheckResult:
         """Whether an object of the engine is applied. A failure blocks, with the engine's own words."""
         return skip(_NO_ENGINE)
 

@@ -6,12 +6,12 @@ import shlex
 
 from portkey_migrate.apps.local_time.copies import comes_from_git
 from portkey_migrate.apps.local_time.mounts import NAME_KEY, Spec, ZoneVolume, config_map_of, key_of, zone_volumes
-from portkey_migrate.apps.workloads.in_containers import kubectl_in
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned, file_lines
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.time_zones import zone_file
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 def name_the_zone(context: Context) -> list[Fix]:
@@ -31,7 +31,7 @@ def mount_a_config_map(context: Context, workload: ObjectKey, spec: Spec, zone: 
     volumes = zone_volumes(spec, zone)
     name = config_map_of(workload)
     inventory = inventory_of(context)
-    command = [shlex.join(kubectl_in(context, "source", workload.namespace)), f"  create configmap {name}", *_sources(volumes, zone)]
+    command = [KUBECTL.line(context, "source", workload.namespace), f"  create configmap {name}", *_sources(volumes, zone)]
     to_a_file = f"  --dry-run=client -o yaml > {name}.yaml"
     if str(workload) in inventory.zone_mounts:
         first = "write that ConfigMap, and always apply it with your manifest, also on K3s:"

@@ -24,8 +24,8 @@ from portkey_migrate.core.model import AppInventory, Change, Fields, Observation
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
-from portkey_migrate.core.text import shell_word
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 # ---- steps ----
 
@@ -257,7 +257,7 @@ def namespace_is_empty(context: Context) -> CheckResult:
 
 
 def _is_empty(context: Context, namespace: str) -> CheckResult:
-    delete = Fix(to_copy=f"{kube_of(context, 'target').kubectl()} delete namespace {shell_word(namespace)}")
+    delete = Fix(to_copy=KUBECTL.line(context, "target", "", "delete", "namespace", namespace))
     watch = Ref("target", "ResourceQuota", namespace, "")
     try:
         contents = kube_of(context, "target").contents(namespace)
@@ -309,7 +309,7 @@ def tls_secret_is_there(context: Context) -> CheckResult:
         if secret is None or not {"tls.crt", "tls.key"} <= set(keys):
             what = "does not exist" if secret is None else f"has only the keys {', '.join(keys)}" if keys else "has no keys"
             values = {"value": ", ".join(keys), "threshold": "tls.crt, tls.key", "cluster": "source"}
-            return block(f"Secret {name} {what}", Fix(to_copy=f"kubectl get certificate -n {shell_word(namespace)}"), **values)
+            return block(f"Secret {name} {what}", Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "certificate")), **values)
     has = "has" if len(names) == 1 else "each have"
     return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
 
@@ -322,7 +322,7 @@ def secrets_are_there(context: Context) -> CheckResult:
     values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
     if missing:
         namespaces = sorted({name.partition("/")[0] for name in missing})
-        looks = [Fix(to_copy=f"kubectl get externalsecret -n {shell_word(namespace)}") for namespace in namespaces]
+        looks = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "externalsecret")) for namespace in namespaces]
         return block(f"missing on the source: {', '.join(missing)}", looks, **values)
     return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
 

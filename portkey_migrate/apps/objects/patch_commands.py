@@ -9,12 +9,12 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 def kubectl_lines(context: Context, side: str, *parts: list[str]) -> list[Fix]:
     """One command, with a line for each part of its arguments."""
-    *first, last = [kube_of(context, side).kubectl(), *(f"  {shell_line(part)}" for part in parts)]
+    *first, last = [KUBECTL.line(context, side, ""), *(f"  {shell_line(part)}" for part in parts)]
     return [*(Fix(to_copy=f"{line} \\") for line in first), Fix(to_copy=last)]
 
 

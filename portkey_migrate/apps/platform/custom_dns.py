@@ -15,7 +15,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_a
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 CUSTOM_DNS = ObjectKey("ConfigMap", "kube-system", "coredns-custom")
 _BEGIN = "# coredns-custom\n"
@@ -74,7 +74,7 @@ class RestartCoreDns(Step):
             return ok(progress)
         why, looks = explain(context, _COREDNS, new_pods)
         if cannot_start(new_pods):
-            edit = Fix("correct the Corefile", f"{kube_of(context, 'target').kubectl()} -n kube-system edit configmap coredns")
+            edit = Fix("correct the Corefile", KUBECTL.line(context, "target", "kube-system", "edit", "configmap", "coredns"))
             keep = FileEdit(f"then take {CUSTOM_DNS} out of `copies`, so that your correction stays")
             only_entry = FileEdit("if it is the only entry, write", "copies: []")
             state = "The new Corefile stays, so only the old Pods of CoreDNS answer until you correct it."

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from portkey_migrate.apps.assignment.objects import Object
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import value_at
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 DRIVER = "driver.longhorn.io"
 ALLOW_THE_DRAIN = "set Longhorn's node-drain-policy to allow-if-replica-is-stopped"
-SHOW_REPLICAS = "kubectl get replicas.longhorn.io -A"
 
 
 def replicas_of(volume: Object, replicas: Iterable[Object]) -> list[Object]:
@@ -30,3 +32,7 @@ def _is_healthy(replica: Object) -> bool:
     has_recovered = not spec.get("lastFailedAt") or spec.get("lastHealthyAt", "") > spec["lastFailedAt"]  # both are in UTC
     is_lost = "deletionTimestamp" in replica["metadata"] or value_at(replica, "status.currentState") in ("error", "unknown")
     return bool(is_complete and has_recovered and not is_lost)
+
+
+def show_replicas(context: Context, side: str) -> Fix:
+    return Fix(to_copy=KUBECTL.line(context, side, "", "get", "replicas.longhorn.io", "-A"))

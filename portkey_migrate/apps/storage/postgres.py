@@ -16,7 +16,7 @@ from portkey_migrate.core.model import Fields, Ref, escape_key, matches, value_a
 from portkey_migrate.core.model.changes import annotation_path, split_path
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 # ---- the fields that control a cluster ----
 
@@ -149,7 +149,7 @@ def follows(context: Context, replica: Ref) -> CheckResult:
     failed = [job for job in context.list(replica.system, "Job", replica.namespace) if is_owned(job, "Cluster", replica.name) and has_failed(job)]
     if failed:
         name = failed[0]["metadata"]["name"]
-        fix = Fix(to_copy=shell_line(["kubectl", "logs", "-n", replica.namespace, f"job/{name}"]))
+        fix = Fix(to_copy=KUBECTL.line(context, replica.system, replica.namespace, "logs", f"job/{name}"))
         return block(f"the first copy of {replica.name} has failed", fix)
     try:
         received = _servers(context).position(_primary_pod(context, replica))
@@ -177,8 +177,8 @@ def is_complete(context: Context, replica: Ref) -> CheckResult:
     if not sent["shut_down"]:
         return _later(f"{replica.name} has not shut down yet", "PostgreSQL to shut down")
     if received["database"] != sent["database"] or received["position"] <= sent["position"]:
-        command = shell_line(
-            ["kubectl", "annotate", "-n", replica.namespace, "clusters.postgresql.cnpg.io", replica.name, "cnpg.io/fencedInstances-"]
+        command = KUBECTL.line(
+            context, "target", replica.namespace, "annotate", "clusters.postgresql.cnpg.io", replica.name, "cnpg.io/fencedInstances-"
         )
         fix = Fix("in a rollback, start it on Talos again, and repeat the rollback with --to prepared", command) if context.rolling_back else ""
         return _later(f"the replica of {replica.name} lacks the last transactions", "the replica").changed(fix=fix)

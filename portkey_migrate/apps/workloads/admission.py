@@ -22,8 +22,9 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import count, listed, shell_word
+from portkey_migrate.core.text import count, listed
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 Spec = Mapping[str, Any]
 
@@ -80,7 +81,7 @@ def helper_pods_fit(context: Context) -> CheckResult:
         metadata, spec = {"annotations": {MADE_BY: "dry-run"}}, {"activeDeadlineSeconds": DEADLINE}
         refusal = reason_of(kube_of(context, "source").dry_run_pod(namespace=namespace, metadata=metadata, spec=spec, amounts=OF_A_HELPER))
         if "quota: " in refusal or " usage per " in refusal:
-            edit = f"{kube_of(context, 'source').kubectl()} -n {shell_word(namespace)} edit resourcequotas,limitranges"
+            edit = KUBECTL.line(context, "source", namespace, "edit", "resourcequotas,limitranges")
             fix = Fix("raise it until the app has moved", edit)
             return block(f"namespace {namespace} has no room for the Pod that copies a volume: {refusal}", fix, cluster="source")
     return ok(f"a Pod that copies a volume fits into {listed(namespaces)}") if namespaces else skip("no quota or limit applies to a copy")
@@ -195,7 +196,8 @@ def target_nodes_are_ready(context: Context) -> CheckResult:
     schedulable = [node for node in nodes if is_node_ready(node) and not node["spec"].get("unschedulable")]
     values = {"value": len(nodes) - len(down), "threshold": len(nodes), "cluster": "target"}
     if down:
-        return block(f"not Ready: {', '.join(down)}", Fix(to_copy=f"kubectl describe node/{shell_word(down[0])}"), **values)
+        return block(f"not Ready: {', '.join(down)}", Fix(to_copy=KUBECTL.line(context, "target", "", "describe", f"node/{down[0]}")), **values)
     if not schedulable:
-        return block("no node of the target can run Pods" if nodes else "the target has no node", Fix(to_copy="kubectl uncordon NODE"), **values)
+        fix = Fix(to_copy=KUBECTL.line(context, "target", "", "uncordon", "NODE"))
+        return block("no node of the target can run Pods" if nodes else "the target has no node", fix, **values)
     return ok(f"{len(nodes)} of {len(nodes)} Ready: {', '.join(sorted(node['metadata']['name'] for node in nodes))}", **values)

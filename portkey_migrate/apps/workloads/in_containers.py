@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.ports import CommandResult
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _TIMEOUT = 20.0  # seconds
 
 
-def kubectl_in(context: Context, side: str, namespace: str) -> list[str]:
-    """The first words of a kubectl command for a namespace."""
-    return [*shlex.split(kube_of(context, side).kubectl()), "-n", namespace]
-
-
 def exec_in(context: Context, side: str, pod: Mapping[str, Any], container: str) -> list[str]:
     """The first words of a command that runs in a container."""
-    return [*kubectl_in(context, side, pod["metadata"]["namespace"]), "exec", pod["metadata"]["name"], "-c", container, "--"]
+    return KUBECTL.words(context, side, pod["metadata"]["namespace"], "exec", pod["metadata"]["name"], "-c", container, "--")
 
 
 def run_in(context: Context, pod: Mapping[str, Any], container: str, *command: str) -> CommandResult:

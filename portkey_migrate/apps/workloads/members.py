@@ -10,6 +10,7 @@ from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.objects import CLAIM, labels_of
 from portkey_migrate.apps.assignment.reading import refuse
 from portkey_migrate.apps.storage.postgres import CONTAINER, OF_CLUSTER, PORT
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.cluster.workloads import (
     BUILT_IN,
@@ -32,7 +33,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import ReplicatedCluster
 from portkey_migrate.core.model.relays import Relay, RelayPort
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 class Workload(NamedTuple):
@@ -173,11 +174,13 @@ def replicating_apps(assignment: Assignment) -> list[str]:
     return [name for name, app in assignment.apps.items() if any(key.kind == POSTGRES_CLUSTER for key in app.workloads)]
 
 
-def with_operators(app: App, inventory: AppInventory, workloads: Sequence[Workload], assignment: Assignment, data: str) -> AppInventory:
+def with_operators(
+    app: App, inventory: AppInventory, workloads: Sequence[Workload], assignment: Assignment, context: Context, data: str
+) -> AppInventory:
     """Adds the Secrets that operators have made up, whose passwords the data needs, and the clusters of CloudNativePG."""
     operated = [workload for workload in workloads if workload.stopped]
     for workload in operated:
-        _refuse_unmovable(app, workload, data)
+        _refuse_unmovable(app, workload, context, data)
     secrets = {f"{key.namespace}/{key.name}" for workload in operated for key in workload.created if key.kind == "Secret"}
     clusters = [workload for workload in operated if workload.kind == POSTGRES_CLUSTER]
     asked = (workload for workload in clusters if app.database(workload.name, CONTAINER).engine != "none")
@@ -193,7 +196,7 @@ def with_operators(app: App, inventory: AppInventory, workloads: Sequence[Worklo
     )
 
 
-def _refuse_unmovable(app: App, workload: Workload, data: str) -> None:
+def _refuse_unmovable(app: App, workload: Workload, context: Context, data: str) -> None:
     name = f"{workload.kind} {workload.namespace}/{workload.name}"
     by_hand = Fix("move it yourself, then in phases/apps.yaml", f"leave-behind: [{workload.key}]")
     if folders := node_folders(workload.pods):
@@ -212,7 +215,7 @@ def _refuse_unmovable(app: App, workload: Workload, data: str) -> None:
         what = f"{name} confirms no write without a second instance, and Talos has only one at the switchover"
         refuse(app, what, Fix("until the move is complete, set in the Cluster (in Git, if it is from there)", f"{_DURABILITY}: preferred"))
     elif is_off(workload.member):
-        fix = Fix(to_copy=shell_line(["kubectl", "annotate", "-n", workload.namespace, workload.kind, workload.name, "cnpg.io/hibernation-"]))
+        fix = Fix(to_copy=KUBECTL.line(context, "source", workload.namespace, "annotate", workload.kind, workload.name, "cnpg.io/hibernation-"))
         refuse(app, f"{name} hibernates, so it cannot send its data", fix)
 
 

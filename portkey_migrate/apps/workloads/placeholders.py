@@ -33,8 +33,9 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Member, Observa
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
-from portkey_migrate.core.text import count, shell_line
+from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 LONGEST_PULL = 1800.0  # seconds
 #: Seconds for which a problem may last. The kubelet repeats a failed pull after ten, and another Pod may be about to free its node.
@@ -195,7 +196,7 @@ class PullImages(MakePlaceholder):
         what = f"K3s cannot pull an image of {self.workload} {self.member}, which still runs on Talos: {problem}"
         if context.seconds_since(f"failed pull of {pod}") < LASTING:
             return waiting(pod, what)
-        delete = f"{kube_of(context, self.side).kubectl()} {shell_line(['-n', pod.namespace, 'delete', 'pod', pod.name])}"
+        delete = KUBECTL.line(context, self.side, pod.namespace, "delete", "pod", pod.name)
         return block(what, Fix("let K3s reach the registry, or give the workload an image that K3s can pull, then", delete))
 
 

@@ -21,6 +21,7 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.ports import System
 from portkey_migrate.core.text import shell_word, visible
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 EVENTS_AFTER = 30.0  # seconds; a normal start is shorter and needs no extra request
 EVENTS_EVERY = 10.0  # seconds between two requests for events
@@ -49,7 +50,7 @@ def explain(context: Context, workload: Ref, pods: Sequence[Mapping[str, Any]]) 
     if not problems and listed is None:
         return "", []
     subject = f"pod/{not_ready[0]['metadata']['name']}" if not_ready else f"{_KINDS.get(workload.kind, workload.kind)}/{workload.name}"
-    kubectl = _kubectl(context, workload)
+    kubectl = KUBECTL.line(context, workload.system, workload.namespace)
     describe, logs = f"{kubectl} describe {shell_word(subject)}", f"{kubectl} logs {shell_word(subject)} --all-containers --tail=20"
     afterwards = f"{kubectl} events --for {shell_word(subject)}" if not_ready else describe
     return "; ".join(problems), [LookAtPod(to_copy=describe, without_pod=afterwards), LookAtPod(to_copy=logs)]
@@ -101,15 +102,13 @@ def log_excerpts(context: Context, workload: Ref, pods: Sequence[Mapping[str, An
         except Unreachable as error:
             reply = {"lines": (), "problem": error.what}
         if reply["problem"]:
-            command = f"{_kubectl(context, workload)} logs {shell_word(pod)} -c {shell_word(name)} --tail=5{' --previous' if previous else ''}"
+            command = KUBECTL.line(
+                context, workload.system, workload.namespace, "logs", pod, "-c", name, "--tail=5", *(["--previous"] if previous else [])
+            )
             out.append(LogExcerpt(f"{title}: not shown, because {reply['problem']}", command=command))
         else:
             out.append(LogExcerpt(f"{title}{'' if reply['lines'] else ': empty'}", tuple(reply["lines"])))
     return out
-
-
-def _kubectl(context: Context, workload: Ref) -> str:
-    return f"{kube_of(context, workload.system).kubectl()} -n {shell_word(workload.namespace)}"
 
 
 def _container_statuses(pod: Mapping[str, Any]) -> list[Mapping[str, Any]]:

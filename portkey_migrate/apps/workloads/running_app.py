@@ -21,6 +21,7 @@ from portkey_migrate.core.model import AppInventory, Ref, matches, products, val
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: Reading the inventory refuses `hostPath`. The claim of an `ephemeral` volume is deleted with its Pod.
 _KEEPS = ("persistentVolumeClaim", "nfs", "csi", "rbd", "cephfs", "iscsi")
@@ -105,7 +106,7 @@ def source_is_serving(context: Context) -> CheckResult:
     if not_ready and before_the_drain(context):
         return warn(f"{WAITS}. After the switchover, it can return only with that machine", **values)
     if not_ready:
-        fixes = [Fix(to_copy=f"kubectl get pods -n {shell_word(namespace)}") for namespace in inventory.namespaces]
+        fixes = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "pods")) for namespace in inventory.namespaces]
         return block("; ".join(not_ready), fixes, **values)
     if off := [f"{member.kind} {member.name}" for member in inventory.members if is_off(member)]:
         return warn(f"switched off on K3s, and not started on Talos: {', '.join(off)}", **values)

@@ -17,8 +17,7 @@ from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import CLUSTERS, ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _PAUSED = "autoscaling.keda.sh/paused"
 
@@ -36,19 +35,19 @@ def _scalers(context: Context) -> Iterator[CheckResult]:
         scaler, name = context.get(ref).object, f"ScaledObject {ref.name} on {CLUSTERS[ref.system]}"
         annotations = value_at(scaler, "metadata.annotations") or {}
         if scaler and (annotations.get(_PAUSED) != "true" or f"{_PAUSED}-replicas" in annotations):
-            pause = Fix(to_copy=_kubectl(context, ref, "annotate", "--overwrite", f"{_PAUSED}=true", f"{_PAUSED}-replicas-"))
+            pause = Fix(to_copy=_command_for(context, ref, "annotate", "--overwrite", f"{_PAUSED}=true", f"{_PAUSED}-replicas-"))
             yield block(f"{name} lets KEDA start and stop the app during its move", pause)
         elif scaler and ref.system == "target":
             yield warn(f"{name} stays paused until you remove its annotation {_PAUSED}, after the move")
     for member in inventory.members if is_prepared and not context.migration.reached(context.subject, "started") else ():
         if f"scale-up:target/{member.label}" not in context.changes and (replicas := replicas_now(context, member.ref("target"))):
-            stop = Fix(to_copy=_kubectl(context, member.ref("target"), "scale", "--replicas=0"))
+            stop = Fix(to_copy=_command_for(context, member.ref("target"), "scale", "--replicas=0"))
             fix = [*file_lines("# pause what scales it on Talos, then:"), stop]
             yield block(f"something has scaled {member.kind} {member.name} to {replicas} on Talos, where it has to be stopped", fix)
 
 
-def _kubectl(context: Context, ref: Ref, verb: str, *arguments: str) -> str:
-    return f"{kube_of(context, ref.system).kubectl()} {shell_line(['-n', ref.namespace, verb, ref.kind.lower(), ref.name, *arguments])}"
+def _command_for(context: Context, ref: Ref, verb: str, *arguments: str) -> str:
+    return KUBECTL.line(context, ref.system, ref.namespace, verb, ref.kind.lower(), ref.name, *arguments)
 
 
 @check(blocks=False, reads=("source",), real_case="test_starts.py::test_app_that_calls_itself_moves_as_two", sources="facts/kubernetes#endpoints")
@@ -80,7 +79,9 @@ def awaited_jobs_are_on_target(context: Context) -> CheckResult:
         for job in _awaited_jobs(ObjectKey(member.kind, member.namespace, member.name), assignment):
             what = f"{member.kind} {member.name} names Job {job.name} and may wait for it, but that Job is not copied to Talos"
             if is_prepared and all(found["metadata"]["name"] != job.name for found in context.list("target", "Job", job.namespace)):
-                create = Fix(to_copy=_kubectl(context, job.ref("target"), "create", f"--image={helper_image(context, STORAGE_TEST)}", "--", "true"))
+                create = Fix(
+                    to_copy=_command_for(context, job.ref("target"), "create", f"--image={helper_image(context, STORAGE_TEST)}", "--", "true")
+                )
                 results.append(block(what, [FileEdit(to_copy="# create a Job of that name that does nothing:"), create]))
             elif not is_prepared and str(job) not in (*inventory.owned, *inventory.shared):
                 results.append(warn(what, "once Talos has the namespace, create a Job of that name there"))

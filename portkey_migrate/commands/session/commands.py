@@ -49,7 +49,9 @@ _OTHER_DEFINITION, _LIKE_HELM_3 = "failed to install CRD .*Apply failed with .* 
 _DEFINITION_PAUSE, _EARLIER_DEFINITION_LIMIT = 5.0, 60.0  # seconds
 #: By the pattern of an error (facts/platform-components#helm, facts/platform-components#charts-that-k3s-builds).
 _REMEDIES = {
-    "another operation .* is in progress": ("An earlier installation was interrupted. If none is running, remove the release with `helm uninstall`"),
+    "another operation .* is in progress": (
+        "An earlier installation was interrupted. If none is running, remove the release with `helm uninstall` on Talos"
+    ),
     "don't meet the specifications of the schema": (
         "Correct each of these values in `overrides` of {task}. To ignore them, as the charts of K3s do, add --skip-schema-validation to its `run`"
     ),

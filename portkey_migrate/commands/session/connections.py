@@ -63,7 +63,7 @@ class Unanswered:
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         return self._kube.manual_commands(change)
 
-    def kubectl(self) -> str:
+    def kubectl(self) -> Sequence[str]:
         """How `kubectl` reaches the cluster is known without it."""
         return self._kube.kubectl()
 

@@ -11,7 +11,7 @@ from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS, App
 from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.trials import FAILED, PASSED, RUN
-from portkey_migrate.core.text import duration, shell_line
+from portkey_migrate.core.text import duration
 from portkey_migrate.moves.engine.planned_trial import how_to_accept
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
@@ -19,7 +19,7 @@ from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_
 from portkey_migrate.moves.trial.draft import Draft
 from portkey_migrate.moves.trial.on_k3s import LIFETIME
 from portkey_migrate.moves.triggers.forward import refuse_incomplete_rollback
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _IS_CURRENT = "objects-are-as-prepared"  # after a fix on K3s, a trial of the older objects would fail again
 _LOCAL_PORT = 8080  # of the first `kubectl port-forward`
@@ -118,4 +118,4 @@ def _port_forwards(context: Context, draft: Draft) -> Iterator[str]:
     asked = [(address.partition(".")[0], address.rpartition(":")[2]) for place in draft.places.values() for address in [place.request["address"]]]
     ports = [(key.name, port["port"]) for key, spec in draft.services.items() for port in spec["ports"] if port.get("protocol", "TCP") == "TCP"]
     for local, (service, port) in enumerate(dict.fromkeys(asked or ports), _LOCAL_PORT):
-        yield f"{kube_of(context, draft.side).kubectl()} {shell_line(['-n', draft.namespace, 'port-forward', f'svc/{service}', f'{local}:{port}'])}"
+        yield KUBECTL.line(context, draft.side, draft.namespace, "port-forward", f"svc/{service}", f"{local}:{port}")

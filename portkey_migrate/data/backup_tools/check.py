@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
 
@@ -16,13 +15,13 @@ from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line, shell_word
-from portkey_migrate.data.backup_tools.coverage import Coverage
+from portkey_migrate.core.text import HOUR, MINUTE, listed, shell_line
+from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage
 from portkey_migrate.data.backup_tools.on_talos import skipped_by_velero
 from portkey_migrate.data.backup_tools.tools import ANY_TOOL, ONLY_READ, coverage_by_claim, unread_kinds
 from portkey_migrate.data.backup_tools.volsync import coverage_by
 from portkey_migrate.data.backups import of_each_backup
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
 _BACK_UP = FileEdit("back up its data, because a move does not replace that: docs/reference/backups.md")
@@ -59,7 +58,9 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
     """The move takes a backup with each ReplicationSource, so no other tool makes up for one that fails."""
     coverage = coverage_by(source)
     values = _values(context, coverage)
-    fix = Fix("see the log of its mover Pod, and its status", f"kubectl get replicationsource -n {shell_word(ref.namespace)} -o yaml")
+    fix = Fix(
+        "see the log of its mover Pod, and its status", KUBECTL.line(context, ref.system, ref.namespace, "get", "replicationsource", "-o", "yaml")
+    )
     if coverage.last is None:
         return block("no backup has finished yet", fix, **values)
     if not coverage.is_fresh(context.now()):
@@ -106,19 +107,15 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
     what += f": {hide(coverage.problem)}" if coverage.problem else ""
     if not coverage.command:
         return warn(what, _BACK_UP, **values)
-    fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for its end:"), *_command(context, coverage)]
+    fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for its end:"), *_lines(context, coverage.command)]
     if coverage.is_overdue(context.now(), zone) and context.plan.is_blocked_by(EDITION_3):
         return block(what, [*fix, Fix("to move without one, end its schedule: docs/reference/backups.md")], **values)
     return warn(what, fix, **values)
 
 
-def _command(context: Context, coverage: Coverage) -> list[Fix]:
-    """The command of a tool, with the options that lead to K3s."""
-    (program, *options), arguments = coverage.command
-    *kubectl, flag, name = shlex.split(kube_of(context, "source").kubectl())
-    kubectl[kubectl.index("kubectl")] = program
-    first = [*kubectl, "--kubecontext" if program == "velero" else flag, name, *options]
-    return [Fix(to_copy=f"{shell_line(first)} \\"), Fix(to_copy=f"  {shell_line(arguments)}")]
+def _lines(context: Context, command: BackupCommand) -> list[Fix]:
+    first = command.client.line(context, "source", command.namespace)
+    return [Fix(to_copy=f"{first} \\"), Fix(to_copy=f"  {shell_line(command.arguments)}")]
 
 
 def _values(context: Context, coverage: Coverage, zone: str = "") -> dict[str, str]:

@@ -10,8 +10,18 @@ from typing import NamedTuple
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object
 from portkey_migrate.apps.storage.volsync import scheduled_runs, seconds
 from portkey_migrate.core.model import value_at
+from portkey_migrate.systems.kube.clients import Client
 
 _WITHOUT_SCHEDULE = timedelta(days=2)
+
+
+@dataclass(frozen=True)
+class BackupCommand:
+    """The command that makes a backup now."""
+
+    client: Client
+    namespace: str
+    arguments: Sequence[str]
 
 
 @dataclass(frozen=True)
@@ -24,7 +34,7 @@ class Coverage:
     schedules: tuple[str, ...] = ()  # on which the next ones are made. (): none follows by itself
     since: datetime | None = None  # when the schedule began to apply
     problem: str = ""  # why there is no newer one
-    command: Sequence[Sequence[str]] = ()  # that makes a backup now, without the options for the cluster: the words of its two lines
+    command: BackupCommand | None = None
 
     def limit(self, now: datetime, zone: str = "") -> timedelta:
         """The age at which two runs were missed. `zone`: that of the home. No object says whether a schedule means it, or UTC."""

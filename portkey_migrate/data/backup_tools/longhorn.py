@@ -12,7 +12,8 @@ from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.data.backup_tools.coverage import Coverage, Tool, time_at
+from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _VOLUME = "Volume.longhorn.io"
 _BACKUP = "Backup.longhorn.io"
@@ -66,12 +67,12 @@ def _problem(volume: Object, backups: Sequence[Object], cluster: ClusterObjects)
     return str(value_at(max(backups, key=_created, default=None), "status.error") or "")
 
 
-def _run_now(job: Object, cluster: ClusterObjects) -> list[list[str]]:
+def _run_now(job: Object, cluster: ClusterObjects) -> BackupCommand:
     """The Job of an earlier attempt can still exist, so the new one gets a free name."""
     key = ObjectKey.of(job)
     names = (f"{key.name}-now-{number}" for number in count(1))
     name = next(name for name in names if ObjectKey("Job", key.namespace, name) not in cluster)
-    return [["kubectl", "-n", key.namespace], ["create", "job", name, f"--from=cronjob/{key.name}"]]
+    return BackupCommand(KUBECTL, key.namespace, ["create", "job", name, f"--from=cronjob/{key.name}"])
 
 
 LONGHORN = Tool((_VOLUME, _BACKUP, _JOB, _TARGET), _coverage)

@@ -10,7 +10,8 @@ from portkey_migrate.apps.assignment.objects import CLAIM, ClusterObjects, Objec
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
-from portkey_migrate.data.backup_tools.coverage import Coverage, Tool, time_at
+from portkey_migrate.data.backup_tools.coverage import BackupCommand, Coverage, Tool, time_at
+from portkey_migrate.systems.kube.clients import VELERO_CLI
 
 _BACKUP = "Backup.velero.io"
 _SCHEDULE = "Schedule.velero.io"
@@ -85,7 +86,7 @@ def _of_claim(claim: Object, runs: Sequence[_Run], schedules: Sequence[Object]) 
         schedules=tuple(str(value_at(schedule, "spec.schedule") or "") for schedule in own),
         since=time_at(tried[0].backup, "status.startTimestamp"),
         problem=scheduled[-1].problem(uid),
-        command=[["velero", "-n", metadata["namespace"]], ["backup", "create", "--wait", f"--from-schedule={metadata['name']}"]],
+        command=BackupCommand(VELERO_CLI, metadata["namespace"], ["backup", "create", "--wait", f"--from-schedule={metadata['name']}"]),
     )
 
 

@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import hmac
 import json
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -29,6 +28,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, flatten, value_at
 from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, System
+from portkey_migrate.core.text import shell_line
 from portkey_migrate.data.copy import copy_pods
 from portkey_migrate.data.copy.copy_pods import CONTAINER, REQUEST_FIELD, STORED_IN, WHY_NO_STORE
 from portkey_migrate.data.copy.store import CLAIM, NO_STORE, REQUIRED, Store
@@ -146,7 +146,7 @@ class Copies(HelperPods):
 
     def manual_commands(self, change: Change) -> Sequence[Sequence[str]]:
         copy = Pass.of(change.ref)
-        kubectl = {side: [*shlex.split(self.kube(side).kubectl()), "--namespace", copy.namespace] for side in OTHER_SIDE}
+        kubectl = {side: [*self.kube(side).kubectl(), "--namespace", copy.namespace] for side in OTHER_SIDE}
         if change.after is None:
             names = grouped(((ref.system, ref.kind.lower()), ref.name) for ref in copy.helpers(change.ref.kind))
             return [[*kubectl[side], "delete", kind, *of_kind, "--ignore-not-found"] for (side, kind), of_kind in names.items()]
@@ -247,7 +247,7 @@ class Copies(HelperPods):
         """A helper, if it exists. One of another journal could be in use."""
         seen = self.systems[ref.system].read(ref)
         if seen.object is not None and lineage_of(str(value_at(seen.object, MADE_BY_FIELD))) != lineage_of(move):
-            delete = f"{self.kube(ref.system).kubectl()} -n {ref.namespace} delete {ref.kind.lower()} {ref.name}"
+            delete = shell_line([*self.kube(ref.system).kubectl(), "-n", ref.namespace, "delete", ref.kind.lower(), ref.name])
             raise SendRefused(0, "AlreadyExists", f"{ref} is from another move. If no other copy is running, delete it: {delete}")
         return seen
 

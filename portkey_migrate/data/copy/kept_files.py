@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import chain
@@ -19,6 +18,7 @@ from portkey_migrate.core.text import count
 from portkey_migrate.data.copy.copy_pods import KEPT_IN, STORED_IN, deletion_of_kept, run_by_hand
 from portkey_migrate.data.copy.store import Store, folders_of_app, store_of
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ class KeptFiles:
         if name:
             run = run_by_hand("pm-discard", claim, helper_image(self.context, COPY_IMAGE), deletion_of_kept(name), node or self._beside_app())
             words = [*run, "--rm", "--attach"]
-        return f"{kube_of(self.context, 'source').kubectl()} {shlex.join(['-n', self.claim.namespace, *words])}"
+        return KUBECTL.line(self.context, "source", self.claim.namespace, *words)
 
     def _place_of(self, folder: str) -> tuple[str, str]:
         """The claim and the name in it, for a path in the Pod of the copy."""

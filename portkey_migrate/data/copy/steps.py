@@ -39,7 +39,7 @@ from portkey_migrate.data.copy.store import CLAIM, IF_IT_EXISTS, PREFERRED, REQU
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.data.copy.volume_copy.tree import WORK
 from portkey_migrate.data.volumes.claims import MakeClaim, spec_of_copy
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.
 NO_ROOM_TO_KEEP = "no-room-to-keep"
@@ -353,7 +353,8 @@ class CopyVolume(_OfPass):
         # The volume can be a new one, and the files on the other side the last copy.
         if self.sender == "source":
             return ". If this is correct, roll back to `planned`, which deletes the copy on Talos, and begin again"
-        kubectl, key = kube_of(context, self.sender).kubectl(), (change.after or {})[MADE_BY_FIELD]
+        kubectl = KUBECTL.line(context, self.sender, "")
+        key = (change.after or {})[MADE_BY_FIELD]
         command = f"{kubectl} -n {self.namespace} annotate --overwrite pvc {self.claim} {_CONFIRMATIONS[reason]}={key}"
         return f". If the volume on Talos is as it should be, confirm it: {command}"
 

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from importlib.resources import files
 
 from portkey_migrate.apps.assignment.pods import apps_of_pod
-from portkey_migrate.apps.workloads.in_containers import kubectl_in
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned, file_lines
@@ -16,6 +15,7 @@ from portkey_migrate.data.memory.recognition import CACHE, DATA
 from portkey_migrate.data.memory.servers import Loss, Server
 from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import Container, is_within
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _MANUAL = "docs/reference/memory.md"
 
@@ -85,7 +85,7 @@ def _way_to_keep(context: Context, server: Server) -> list[str | Fix]:
     mount = container.mount_of(server.folder)
     is_whole = not any(used.get("subPath") for used in container.spec.get("volumeMounts") or () if used["name"] == mount.volume)
     volume = mount.volume if mount.volume and mount.folder == server.folder and is_whole else "saved-keys"  # an init container may fill it too
-    on_k3s = shell_line(kubectl_in(context, "source", container.namespace))
+    on_k3s = KUBECTL.line(context, "source", container.namespace)
     command = _command(context, server, "to-claim", on_k3s, "/".join(owner_of(container.pod)).lower(), volume)
     return [f"{first} in a new claim on K3s:", command, f"Mount the claim as it prints. {_after_the_mount(context, server)}".strip()]
 
@@ -114,7 +114,7 @@ def _can_get_a_claim(context: Context, server: Server) -> bool:
 
 def _command(context: Context, server: Server, action: str, *arguments: str) -> Fix:
     container = server.container
-    kubectl = shell_line(kubectl_in(context, container.side, container.namespace))
+    kubectl = KUBECTL.line(context, container.side, container.namespace)
     script = files(__package__).joinpath("keep_keys.sh")
     return Fix(to_copy=shell_line(["sh", script, action, kubectl, container.pod_name, container.program.name, *arguments]))
 

@@ -10,7 +10,6 @@ from posixpath import basename, dirname
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.pods import apps_of_pod, is_unassigned
-from portkey_migrate.apps.workloads.in_containers import kubectl_in
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import STORAGE_TEST, helper_image
@@ -28,6 +27,7 @@ from portkey_migrate.data.memory.recognition import CACHE, DATA, is_server
 from portkey_migrate.data.memory.servers import Server, ask_server
 from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import OWN_FILES, Container, containers_of, is_within
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _SHOWN = 6
 _ENGINE_BY_FILE = {"PG_VERSION": "postgres", "ibdata1": "mariadb"}
@@ -209,7 +209,7 @@ def _save_commands(context: Context, finding: Finding) -> Iterator[str]:
         helper = f"save-{volume[:50]}-{len(container.pod['spec'].get('ephemeralContainers') or ())}"
         settings = {"volumeMounts": [{"name": volume, "mountPath": path}], "securityContext": container.spec.get("securityContext") or {}}
         options = ["-c", helper, "--profile=baseline", f"--image={helper_image(context, STORAGE_TEST)}", "--custom=/dev/stdin"]
-        kubectl = kubectl_in(context, container.side, container.namespace)
+        kubectl = KUBECTL.words(context, container.side, container.namespace)
         debug = [*kubectl, "debug", container.pod_name, *options, "--", "sleep", "86400"]
         yield f"{shell_line(['echo', json.dumps(settings)])} | {shell_line(debug)}"
         runs = f'--for=jsonpath={{.status.ephemeralContainerStatuses[?(@.name=="{helper}")].state.running}}'

@@ -22,10 +22,11 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.ways import REBIND
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain, shell_word
+from portkey_migrate.core.text import PLAIN_NAME_RULE, is_plain
 from portkey_migrate.data.volumes.claims import POLICY
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
 from portkey_migrate.systems.ceph import ceph_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _RETAIN = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
 
@@ -52,7 +53,7 @@ def volume_is_retained(context: Context) -> CheckResult:
     found = ", ".join(f"{side} {policy or 'does not exist'}" for side, _, policy in not_retained)
     values = {"value": found or "Retain", "threshold": "Retain", "cluster": "both"}
     for side, name, policy in not_retained:
-        patch = Fix(to_copy=f"kubectl --context {shell_word(side.upper())} patch pv/{shell_word(name)} -p {shell_word(_RETAIN)}")
+        patch = Fix(to_copy=KUBECTL.line(context, side, "", "patch", f"pv/{name}", "-p", _RETAIN))
         return block(f"the reclaim policy of PersistentVolume {name} on the {side} is {policy or 'not known: it does not exist'}", patch, **values)
     return ok("the reclaim policy is Retain on both clusters", **values)
 
@@ -72,7 +73,7 @@ def target_claim_leaves_its_volume(context: Context) -> CheckResult:
         persistent_volume = context.get(Ref("target", "PersistentVolume", "", name)).object
         policy = value_at(persistent_volume, POLICY)
         if persistent_volume is not None and policy != "Retain":
-            patch = Fix(to_copy=f"kubectl --context TARGET patch pv {shell_word(name)} -p {shell_word(_RETAIN)}")
+            patch = Fix(to_copy=KUBECTL.line(context, "target", "", "patch", f"pv/{name}", "-p", _RETAIN))
             why = f"PersistentVolume {name} on the target has the reclaim policy {policy}: deleting its claim would also delete the source's image"
             return block(why, patch, value=policy, threshold="Retain", cluster="target")
     return ok("the reclaim policy on the target is Retain", value="Retain", threshold="Retain", cluster="target")
@@ -107,7 +108,7 @@ def claim_is_bound(context: Context) -> CheckResult:
             )
     values = {"value": len(volumes) - len(wrong), "threshold": len(volumes), "cluster": "source"}
     if wrong:
-        fixes = [Fix(to_copy=f"kubectl describe pvc -n {shell_word(namespace)}") for namespace in inventory.namespaces]
+        fixes = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "describe", "pvc")) for namespace in inventory.namespaces]
         return block("; ".join(wrong), fixes, **values)
     places = [f"{volume.claim} is bound to {f'{volume.pool}/{volume.image}' if volume.image else volume.volume}, {volume.size}" for volume in volumes]
     return ok(", ".join(places) or f"no claim; the app writes to {', '.join(map(str, (*inventory.shares, *inventory.disks)))}", **values)
@@ -279,7 +280,8 @@ def nothing_else_mounts_the_volume(context: Context) -> CheckResult:
     other_users = [*_foreign_pods(context, reused), *(_other_volumes(context) if reused else ())]
     values = {"value": len(other_users), "threshold": 0, "cluster": "both"}
     if other_users:
-        fixes = [Fix(to_copy=f"kubectl get pods -n {shell_word(namespace)} -o wide") for namespace in inventory.namespaces]
+        places = product(context.sides, inventory.namespaces)
+        fixes = [Fix(to_copy=KUBECTL.line(context, side, namespace, "get", "pods", "-o", "wide")) for side, namespace in places]
         return block("; ".join(other_users), fixes, **values)
     return ok("only the app's own Pods use the volume", **values)
 

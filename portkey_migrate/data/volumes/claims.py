@@ -24,8 +24,7 @@ from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Re
 from portkey_migrate.core.model.hardware import DataDisk
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import Sharing, Step, inventory_of
-from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.talos.existing_volumes import mount_point
 
 CLAIM, CLASS, POLICY = "PersistentVolumeClaim", "storageClassName", "spec.persistentVolumeReclaimPolicy"
@@ -210,7 +209,7 @@ def statefulsets_keep_their_claims(context: Context) -> CheckResult:
                 patch = ["patch", member.kind.lower(), member.name, "--type=merge", "-p", json.dumps({"spec": {_RETENTION: _RETAIN}})]
                 fix: Fixes = [
                     "set Retain where the app is defined (Git, or the values of its chart), or:",
-                    Fix(to_copy=kubectl_line(context, side, member.namespace, patch)),
+                    Fix(to_copy=KUBECTL.line(context, side, member.namespace, *patch)),
                 ]
                 kind = member.kind.partition(".")[0]
                 what = f"{kind} {member.name} on {CLUSTERS[side]} would delete its claims: its {_RETENTION} has {deletes[0]}: Delete"
@@ -245,18 +244,14 @@ def _has_its_volume(context: Context, volume: Volume) -> CheckResult:
         problem = "is being deleted" if claim.deleting else "was deleted"
     else:
         problem = "has lost its volume" if is_lost else f"has the volume {bound_to}" if bound_to else "has no volume"
-    accept = Fix(to_copy=kubectl_line(context, "source", volume.namespace, ["annotate", "pvc", volume.claim, f"{REPLACES}={volume.volume}"]))
+    accept = Fix(to_copy=KUBECTL.line(context, "source", volume.namespace, "annotate", "pvc", volume.claim, f"{REPLACES}={volume.volume}"))
     other_volume = "to start the app on another volume, create the claim, put the data into it, and confirm:"
     fix: Fixes = [other_volume, accept]
     state = "no longer exists"
     if context.get(Ref("source", "PersistentVolume", "", volume.volume)).object is not None:
         patch = ["patch", "pv", volume.volume, "--type=merge", "-p", '{"spec":{"claimRef":{"uid":null}}}']
-        release = Fix(to_copy=kubectl_line(context, "source", "", patch))
+        release = Fix(to_copy=KUBECTL.line(context, "source", "", *patch))
         fix = [f"create the claim again with `volumeName: {volume.volume}`, and let it bind:", release, f"or {other_volume}", accept]
         state = "still exists"
     what = f"claim {volume.namespace}/{volume.claim} on K3s {problem}. Its volume {volume.volume} {state}"
     return block(what, fix, value=bound_to or "none", threshold=volume.volume, cluster="source")
-
-
-def kubectl_line(context: Context, side: str, namespace: str, words: list[str]) -> str:
-    return f"{kube_of(context, side).kubectl()} {shell_line([*(['-n', namespace] if namespace else []), *words])}"

@@ -21,8 +21,9 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.data.volumes.claims import CLAIM, CLASS, NOT_COPIED, kubectl_line, spec_of_copy
+from portkey_migrate.data.volumes.claims import CLAIM, CLASS, NOT_COPIED, spec_of_copy
 from portkey_migrate.data.volumes.retention import ProtectCopy, RetainCopy
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.quantities import value_of
 
 RECONCILE = "kustomize.toolkit.fluxcd.io/reconcile"
@@ -166,4 +167,4 @@ def _pointer(field: str) -> str:
 
 
 def _annotate(claim: ObjectKey, side: str, annotation: str, context: Context) -> str:
-    return kubectl_line(context, side, claim.namespace, ["annotate", "pvc", claim.name, annotation])
+    return KUBECTL.line(context, side, claim.namespace, "annotate", "pvc", claim.name, annotation)

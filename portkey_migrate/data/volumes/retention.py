@@ -12,8 +12,9 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, unflatten, value_at
 from portkey_migrate.core.model.results import CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.data.volumes.claims import CLAIM, POLICY, kubectl_line
+from portkey_migrate.data.volumes.claims import CLAIM, POLICY
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 OWN_POLICY = f"metadata.annotations.{escape_key('portkey-migrate.io/reclaim-policy')}"
 
@@ -50,7 +51,7 @@ class ProtectCopy(Step):
         ref = self.ref(context)
         patch = unflatten(self.desired(context.get(ref), context) or {})
         words = ["patch", ref.kind.lower(), ref.name, "--type=merge", "-p", json.dumps(patch)]
-        return kubectl_line(context, "target", ref.namespace, words) if patch else ""
+        return KUBECTL.line(context, "target", ref.namespace, *words) if patch else ""
 
 
 class RetainCopy(ProtectCopy):

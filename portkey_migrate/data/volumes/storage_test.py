@@ -22,7 +22,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 NAMESPACE = "pm-storage-test"
 #: The task that tests each storage of the target without a snapshot.
@@ -106,7 +106,7 @@ class MakeTestObject(Step):
         status, watch = seen.object.get("status", {}), Ref("target", change.ref.kind, NAMESPACE, "")
         if change.ref.kind == "Pod":
             if status.get("phase") == "Failed":
-                logs = Fix(to_copy=shell_line(["kubectl", "--context", "TARGET", "-n", NAMESPACE, "logs", self.object]))
+                logs = Fix(to_copy=KUBECTL.line(context, "target", NAMESPACE, "logs", self.object))
                 return block(f"{self.object}: the Pod has failed: it {failure_of_pod(seen.object).text}", logs)
             if status.get("phase") == "Succeeded":
                 return ok("the Pod has succeeded")

@@ -15,6 +15,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import NodeInventory, Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, unknown, warn
 from portkey_migrate.core.text import age, count
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 SNAPSHOT_LIMIT = timedelta(hours=24)
 _NODES = Ref("source", "Node", "", "")
@@ -39,7 +40,8 @@ def k3s_keeps_quorum(context: Context) -> CheckResult:
     sick = _unhealthy(members)
     values = {"value": len(members) - len(sick), "threshold": len(members), "cluster": "source"}
     if sick:
-        return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", Fix(to_copy="kubectl get nodes"), **values)
+        look = Fix(to_copy=KUBECTL.line(context, "source", "", "get", "nodes"))
+        return block(f"these members of K3s' etcd are not Ready, or do not vote: {', '.join(sick)}", look, **values)
     if not members:
         return ok("K3s has no etcd members", **values)
     locks = "".join(annotations_of(found).get(KURED_LOCK, "") for found in context.list("source", "DaemonSet"))
@@ -141,7 +143,8 @@ def _has(context: Context, size: int) -> CheckResult:
     values = {"value": len(members) - len(sick), "threshold": size, "cluster": "source"}
     if len(members) != size or sick:
         why = f"; not working: {', '.join(sick)}" if sick else ""
-        return block(f"K3s' etcd has {count(len(members), 'member')}, not {size}{why}", Fix(to_copy="kubectl get nodes"), **values)
+        look = Fix(to_copy=KUBECTL.line(context, "source", "", "get", "nodes"))
+        return block(f"K3s' etcd has {count(len(members), 'member')}, not {size}{why}", look, **values)
     return ok(f"{size} of {size} members vote: {', '.join(sorted(members))}", **values)
 
 

@@ -26,6 +26,7 @@ from portkey_migrate.machines.talos import boards
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.processor import read_processor
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.proxmox import proxmox_of
 
 SYSTEM = "hosts"
@@ -128,7 +129,8 @@ class JoinThrough(HostStep):
     def sent_only(self, context: Context) -> Fields:
         others = ready_servers(context, without=self.node)
         if not others:
-            raise Blocked(f"no other K3s server is Ready, through which {self.node} could join", hint="kubectl get nodes")
+            look = KUBECTL.line(context, "source", "", "get", "nodes")
+            raise Blocked(f"no other K3s server is Ready, through which {self.node} could join", hint=look)
         return {"server": next(iter(others.values())), "service": service_of(context, self.node)._asdict()}
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
@@ -152,7 +154,8 @@ class K3sEtcdSnapshot(HostStep):
             return Ref(SYSTEM, self.object_kind, saved.ref.namespace, context.key)
         server = next(iter(ready_servers(context)), "")
         if not server:
-            raise Blocked("no K3s server is Ready", hint="kubectl get nodes")
+            look = KUBECTL.line(context, "source", "", "get", "nodes")
+            raise Blocked("no K3s server is Ready", hint=look)
         return Ref(SYSTEM, self.object_kind, machine_of(context, server), context.key)
 
     def desired(self, observed: Observation, context: Context) -> Fields:

@@ -11,7 +11,7 @@ from typing import Any
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData, Object, leave_behind_lines
-from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, SHOW_REPLICAS, healthy_machines, replicas_of
+from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, DRIVER, healthy_machines, replicas_of, show_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.errors import Blocked, NotServed
@@ -55,7 +55,7 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
         return result
     advice = "a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:"
     first, *rest = result.fixes or [Fix()]
-    fix = [Fix(advice), Fix(to_copy=SHOW_REPLICAS), replace(first, text=f"Otherwise, {first.text}"), *rest]
+    fix = [Fix(advice), show_replicas(context, "source"), replace(first, text=f"Otherwise, {first.text}"), *rest]
     why = f"No other machine is known to keep a healthy replica of {listed([data.name for data in elsewhere if not elsewhere[data]], _SHOWN)}"
     return result.changed(message=f"{result.message}. {why}", fix=fix)
 
@@ -201,7 +201,7 @@ def longhorn_volumes_are_redundant(context: Context) -> CheckResult:
         return ok("each Longhorn volume of Talos has healthy replicas on two machines", **values)
     what = f"Longhorn on Talos is not known to have a second healthy replica of {listed(degraded, _SHOWN)}"
     wait = "back them up, or wait for the rebuild. A detached volume needs Longhorn's setting offline-replica-rebuilding. On Talos:"
-    fix: Fixes = [wait, Fix(to_copy=SHOW_REPLICAS)] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
+    fix: Fixes = [wait, show_replicas(context, "target")] if replicas is not None else ["allow `migrate` to list replicas.longhorn.io on Talos"]
     return warn(what, fix, **values, **{FOR_THE_QUESTION: f"{what}, so one failed disk can lose this data."})
 
 

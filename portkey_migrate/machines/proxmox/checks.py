@@ -16,6 +16,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
 from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.k3s.hosts import hosts_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.proxmox import proxmox_of
 
 
@@ -129,7 +130,7 @@ def reboots_are_paused(context: Context) -> CheckResult:
         if is_kured(one) and KURED_LOCK not in (value_at(one, "metadata.annotations") or {}):
             active.append(f"kured ({namespace})")
             lock = f'{KURED_LOCK}={{"nodeID":"manual"}}'
-            fixes.append(Fix(to_copy=shell_line(["kubectl", "-n", namespace, "annotate", f"daemonset/{name}", lock])))
+            fixes.append(Fix(to_copy=KUBECTL.line(context, "source", namespace, "annotate", f"daemonset/{name}", lock)))
     nodes = [one["metadata"]["name"] for one in context.list("source", "Node")]
     for node in nodes:
         machine = machine_of(context, node)

@@ -41,7 +41,7 @@ from portkey_migrate.machines.talos.discovery import (
 )
 from portkey_migrate.machines.talos.running_system import MACHINES, while_talos_runs
 from portkey_migrate.machines.talos.steps import pins_of
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.secret import is_masked
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
@@ -338,7 +338,7 @@ def talos_nodes_are_ready(context: Context) -> CheckResult:
     down = sorted(one["metadata"]["name"] for one in nodes if not is_node_ready(one))
     values = {"value": len(nodes) - len(down), "threshold": len(nodes) or 1, "cluster": "target"}
     if down or not nodes:
-        fix = Fix(to_copy=f"{kube_of(context, 'target').kubectl()} get nodes")
+        fix = Fix(to_copy=KUBECTL.line(context, "target", "", "get", "nodes"))
         return block(f"not Ready: {', '.join(down)}" if nodes else "the new cluster has no node", fix, **values)
     return ok(f"{len(nodes)} of {len(nodes)} nodes are Ready", **values)
 

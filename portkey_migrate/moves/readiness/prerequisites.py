@@ -7,7 +7,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.assignment.reading import read_assignment
-from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, generators_in, is_automated
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps, generators_in, is_automated, pause_command
 from portkey_migrate.apps.gitops.argocd.checks import objects, parents_tolerate, tolerates_pause
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
 from portkey_migrate.apps.images import digest, image_ids
@@ -141,8 +141,9 @@ def target_follows_an_allow_list(context: Context) -> CheckResult:
         return block("; ".join(problems), fixes, **values)
     automated_apps = sorted(name for name, application in applications.items() if name in apps and is_automated(application))
     if automated_apps:
-        looks = [Fix(to_copy=f"argocd app set {shell_word(name)} --sync-policy none") for name in automated_apps]
-        return block(f"automated sync is on for apps of the plan on the target: {', '.join(automated_apps)}", looks, **values)
+        for name in automated_apps:
+            fixes += pause_command(context, name)
+        return block(f"automated sync is on for apps of the plan on the target: {', '.join(automated_apps)}", fixes, **values)
     return ok(f"automated sync is off for all apps of the plan ({count(len(applications), 'Application')} checked)", **values)
 
 

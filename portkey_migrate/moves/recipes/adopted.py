@@ -22,9 +22,10 @@ from portkey_migrate.core.model.results import LEFTOVER, RECORDED_ANSWERS, Check
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import Step, inventory_of
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import listed
 from portkey_migrate.data.copy.copies import FIRST
 from portkey_migrate.data.copy.steps import EndCopy
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record
 from portkey_migrate.traffic.answers.checks import NOT_SERVED, compare
 from portkey_migrate.traffic.answers.record import Comparison, describe
@@ -102,7 +103,7 @@ def talos_serves_the_app(context: Context) -> CheckResult:
     failing += [f"{place.label} has no address on Talos" for place in without_address]
     values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "target"}
     if failing:
-        looks = [Fix(to_copy=f"kubectl get pods,ingresses -n {shell_word(namespace)}") for namespace in inventory.namespaces]
+        looks = [Fix(to_copy=KUBECTL.line(context, "target", namespace, "get", "pods,ingresses")) for namespace in inventory.namespaces]
         return not_yet(listed(failing), None, "the app to answer", **values, **{RETRY_AFTER: 0.5}).changed(fix=looks)
     relayed = {host.name for host in inventory.hosts if host.source_address}
     if lost := [name for name in look_up(context, [inventory]) if name.leads_to("source") and name.name not in relayed]:

@@ -12,6 +12,7 @@ from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.data.volumes.claims import claims_have_their_volumes, volume_in_use
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.dns import address_task
 
 
@@ -51,6 +52,7 @@ def rollback_is_possible(context: Context) -> CheckResult:
         return claims.changed(message=f"claims-have-their-volumes: {claims.message}")
     values = {"value": len(missing), "threshold": 0, "nodes": len(schedulable), "cluster": "source"}
     if missing:
-        fix = Fix(to_copy="kubectl uncordon NODE") if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
+        uncordon = Fix(to_copy=KUBECTL.line(context, "source", "", "uncordon", "NODE"))
+        fix = uncordon if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
         return block("; ".join(missing), fix, **values)
     return ok(f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values)

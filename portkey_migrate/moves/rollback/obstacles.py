@@ -25,11 +25,12 @@ from portkey_migrate.core.model.results import CheckResult, block, warn
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.disks.steps import require_access_to_disks
 from portkey_migrate.data.volumes.checks import saves_files
-from portkey_migrate.data.volumes.claims import kubectl_line, statefulsets_keep_their_claims
+from portkey_migrate.data.volumes.claims import statefulsets_keep_their_claims
 from portkey_migrate.data.volumes.folder_users import cron_jobs_in_folders, pods_in_folders
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, needed_for, not_granted
 from portkey_migrate.moves.stored_items import from_data
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 _SCALE = ("scale", "--replicas=0")
 _STOPS = {"Deployment": _SCALE, "StatefulSet": _SCALE, "CronJob": ("patch", "-p", '{"spec":{"suspend":true}}')}
@@ -68,7 +69,7 @@ def _other_users(context: Context) -> Iterator[CheckResult]:
             is_created = kind != "Pod" and metadata.get("ownerReferences")  # by an operator or a CronJob: its Pods show whose it is
             if claims and is_on(found) and not (ends or is_created or (kind, metadata["name"]) in own or saves_files(found, inventory)):
                 verb, *options = _STOPS.get(kind, ("delete", "--ignore-not-found"))
-                stop = Fix(to_copy=kubectl_line(context, side, namespace, [verb, f"{kind.lower()}/{metadata['name']}", *options]))
+                stop = Fix(to_copy=KUBECTL.line(context, side, namespace, verb, f"{kind.lower()}/{metadata['name']}", *options))
                 yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts claim {claims}", stop)
     yield from (block(user, "end it on K3s") for user in (*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)))
 

@@ -29,6 +29,7 @@ from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_containe
 from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
 from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
 
 #: The Pods that prove that the trial is cut off, and that ask the app.
@@ -55,7 +56,7 @@ class MakeTrialNamespace(Step):
 
     def desired(self, observed: Observation, context: Context) -> Fields:
         if observed.object is not None:
-            kubectl = kube_of(context, self.side).kubectl()
+            kubectl = KUBECTL.line(context, self.side, "")
             name = shell_word(self.trial)
             fix = f"If it is left from another trial: {kubectl} -n {name} delete pods --all && {kubectl} delete namespace {name}"
             raise Blocked(f"{CLUSTERS[self.side]} has a namespace {self.trial} already", why=fix)

@@ -43,7 +43,7 @@ class Kube(KubeQuestions, ContainerLogs):
         self._peers = peers if peers is not None else {}
         self._client = HttpClient(context.kubeconfig, context.name, transport, clock, unverified=context.unverified)
         self.access, self.transport = self._client.access, transport
-        self.catalog = Catalog(side, self._discover)
+        self.catalog = Catalog(side, context.kubectl, self._discover)
         self._sent: set[str] = set()
         self._lock = threading.Lock()
         self._read_versions = threading.local()

@@ -6,7 +6,7 @@ They are kept in memory for one command. A file could hold the kinds of another 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Protocol
@@ -14,6 +14,7 @@ from urllib.parse import quote
 
 from portkey_migrate.core.errors import UnknownName, Unreachable
 from portkey_migrate.core.model.kind_names import BARE_KINDS, group_and_kind, kind_name
+from portkey_migrate.core.text import shell_line
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.http_client import ApiReply
@@ -139,9 +140,10 @@ class ServedKinds:
 class Catalog:
     """Finds the kinds of a cluster by name. It asks the cluster when a kind is first needed, and again for a kind that it lacks."""
 
-    def __init__(self, side: str, discover: Callable[[str | None], ServedKinds]) -> None:
+    def __init__(self, side: str, kubectl: Sequence[str], discover: Callable[[str | None], ServedKinds]) -> None:
         """`discover` returns at least the kinds of one group, or with None those of all groups."""
         self._side, self._discover = side, discover
+        self._kubectl = kubectl
         self._kinds: dict[str, Kind] = {}
         self._asked: set[str] = set()
         self._lock = threading.Lock()
@@ -157,7 +159,7 @@ class Catalog:
             return kind
         served = self._read(kind.group if kind.group or name in BARE_KINDS else None)
         if name not in served.kinds and kind.group in served.silent:
-            raise silent_service(self._side, served.silent[kind.group])
+            raise silent_service(self._side, self._kubectl, served.silent[kind.group])
         return served.kinds.get(name)
 
     def described(self, name: str) -> Kind:
@@ -184,8 +186,9 @@ class Catalog:
         return served
 
 
-def silent_service(side: str, service: str) -> Unreachable:
-    return Unreachable(f"the API service {service} of the {side} does not answer, so its objects are unknown", hint="kubectl get apiservices")
+def silent_service(side: str, kubectl: Sequence[str], service: str) -> Unreachable:
+    look = shell_line([*kubectl, "get", "apiservices"])
+    return Unreachable(f"the API service {service} of the {side} does not answer, so its objects are unknown", hint=look)
 
 
 def discover(kube: Server, group: str | None) -> ServedKinds:

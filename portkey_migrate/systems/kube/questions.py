@@ -11,7 +11,6 @@ from portkey_migrate.core.cluster.own_pods import OF_A_DRY_RUN, Resources, with_
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
 from portkey_migrate.core.ports import Authorization
-from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import kubectl_commands
 from portkey_migrate.systems.kube.catalog import Kind, silent_service, url
 from portkey_migrate.systems.kube.http_client import RequestFailed
@@ -209,9 +208,9 @@ class KubeQuestions(Reader):
         """The values of `apiVersion` in which a kind is served, the preferred one first. Raises `NotServed` if there is none."""
         return self.kind(kind).api_versions
 
-    def kubectl(self) -> str:
-        """How a kubectl command for this cluster begins."""
-        return shell_line(self.context.kubectl)
+    def kubectl(self) -> Sequence[str]:
+        """How a kubectl command for this cluster begins. Steps and checks use `clients.KUBECTL`."""
+        return self.context.kubectl
 
     def all_objects(self) -> AllObjects:
         """The objects of the whole cluster. Secrets have only their metadata, and on K3s what their values mention."""
@@ -228,7 +227,7 @@ class KubeQuestions(Reader):
         """The namespaced kinds that can be created and listed, by resource, such as `deployments.apps`."""
         served = self.catalog.all()
         if served.silent:
-            raise silent_service(self.side, min(served.silent.values()))
+            raise silent_service(self.side, self.context.kubectl, min(served.silent.values()))
         by_resource = {f"{kind.resource}.{kind.group}".rstrip("."): kind for kind in served.kinds.values() if kind.namespaced and kind.is_stored}
         return {resource: kind for resource, kind in by_resource.items() if resource not in DEPENDENT_KINDS}
 

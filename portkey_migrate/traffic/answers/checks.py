@@ -19,7 +19,8 @@ from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record as answers_record
 from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
@@ -56,7 +57,7 @@ def hosts_answer_before_the_move(context: Context) -> CheckResult:
     failing += [_behind(entry) for entry in hidden if _is_dead(context, entry)]
     values: dict[str, Any] = {"value": len(failing), "threshold": 0, "cluster": "source"}
     if failing:
-        looks = [Fix("repair the app on K3s first", f"kubectl get pods -n {shell_word(namespace)}") for namespace in inventory.namespaces]
+        looks = [Fix("repair the app on K3s first", KUBECTL.line(context, "source", namespace, "get", "pods")) for namespace in inventory.namespaces]
         other_path = "if only this path fails, name one that works with `http:` in phases/apps.yaml"
         may_speak_otherwise = any(entry.answer.status == HTTPStatus.BAD_GATEWAY for entry in recorded)
         no_path = ["if the app works but answers no GET, set `http: null` there"] if may_speak_otherwise else []

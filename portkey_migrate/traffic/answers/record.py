@@ -19,7 +19,8 @@ from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREET
 from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import asking
 from portkey_migrate.traffic.answers.asking import (
     Place,
@@ -82,21 +83,23 @@ def describe(answer: Answer) -> str:
     return f"{answer.status}{details}{' (no route matches)' if answer.is_default_page else ''}"
 
 
-def differences(place: Place, side: str, before: Answer | None, now: Answer, *, has_https: bool = False) -> Iterator[Difference]:
+def differences(context: Context, place: Place, side: str, before: Answer | None, now: Answer, *, has_https: bool = False) -> Iterator[Difference]:
     """`before` is None for a move of an earlier release, which began only after a 2xx. `has_https`: another place checks the name with TLS."""
     what = f"{place.label} on {CLUSTERS[side]}"
     if before is None:
         if place.path and not now.is_success:
-            yield Difference(Severity.DOWN, what, "2xx", describe(now), _look_at_pods(place, side))
+            yield Difference(Severity.DOWN, what, "2xx", describe(now), _look_at_pods(context, place, side))
         return
-    found = _of_http(place, side, before, now, has_https=has_https) if place.path else _of_port(place, side, before, now)
+    found = _of_http(context, place, side, before, now, has_https=has_https) if place.path else _of_port(context, place, side, before, now)
     if found is not None:
         yield Difference(found[0], what, describe(before), describe(now), found[1], (before.status, now.status))
     if (found is None or found[0] < Severity.DOWN) and before.certificate_fits and now.certificate_until:
         yield from _of_certificate(place, side, what, before, now)
 
 
-def difference_of_service(place: Place, side: str, before: Answer | None, now: PodAnswer, *, has_policies: bool) -> Difference | None:
+def difference_of_service(
+    context: Context, place: Place, side: str, before: Answer | None, now: PodAnswer, *, has_policies: bool
+) -> Difference | None:
     """`has_policies`: the namespace has NetworkPolicies, which can drop the requests of the API server."""
     status = before.service_status if before is not None else 0
     if now.status == status if status else HTTPStatus.OK <= now.status < HTTPStatus.MULTIPLE_CHOICES:
@@ -107,15 +110,15 @@ def difference_of_service(place: Place, side: str, before: Answer | None, now: P
         return Difference(Severity.NOTICE, what, str(status or "2xx"), now.text, remedy)
     works = bool(status) and 0 < now.status < HTTPStatus.INTERNAL_SERVER_ERROR
     severity = Severity.CHANGED if works else Severity.DOWN
-    return Difference(severity, what, str(status or "2xx"), now.text, _look_at_pods(place, side), (status, now.status))
+    return Difference(severity, what, str(status or "2xx"), now.text, _look_at_pods(context, place, side), (status, now.status))
 
 
-def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https: bool) -> tuple[Severity, str | Fix] | None:
+def _of_http(context: Context, place: Place, side: str, before: Answer, now: Answer, *, has_https: bool) -> tuple[Severity, str | Fix] | None:
     cluster = CLUSTERS[side]
     if now.is_failure:
         controller = f"check that the ingress controller of {cluster} runs and serves port {place.port}, and that this computer reaches it"
         controller += ". If other hosts answer there, a NetworkPolicy of the app may keep that controller out"
-        return Severity.DOWN, _look_at_pods(place, side) if now.status else controller
+        return Severity.DOWN, _look_at_pods(context, place, side) if now.status else controller
     if now.is_default_page and not before.is_default_page:
         reasons = "its class or Gateway is missing, or a Middleware that it names"
         return Severity.DOWN, f"{cluster} does not serve {_route(place)}. Often {reasons}; the log of the ingress controller says which"
@@ -123,10 +126,10 @@ def _of_http(place: Place, side: str, before: Answer, now: Answer, *, has_https:
         return None
     if has_https and now.redirect == place.url.replace("http:", "https:", 1):
         return Severity.NOTICE, "clients that use plain HTTP have to follow the redirect"
-    return _of_another_answer(place, side, before, now)
+    return _of_another_answer(context, place, side, before, now)
 
 
-def _of_another_answer(place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix]:
+def _of_another_answer(context: Context, place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix]:
     middlewares = f"compare the Middlewares and annotations of {_route(place)}, and the options of the ingress controller, on both clusters"
     if now.redirect == place.url != before.redirect:
         return Severity.DOWN, f"the address redirects to itself: {middlewares}"
@@ -137,7 +140,7 @@ def _of_another_answer(place: Place, side: str, before: Answer, now: Answer) -> 
         policy = f"set `externalTrafficPolicy: Local` in the Service of the ingress controller of {CLUSTERS[side]}"
         return Severity.DOWN, f"an allow list may see a node instead of the client: {policy}. Cilium's L2 then needs its Pod on each node"
     is_of_the_route = now.redirect or now.refuses or before.redirect or before.refuses
-    return Severity.CHANGED, middlewares if is_of_the_route else _look_at_pods(place, side)
+    return Severity.CHANGED, middlewares if is_of_the_route else _look_at_pods(context, place, side)
 
 
 def _is_alike(before: Answer, now: Answer) -> bool:
@@ -146,12 +149,12 @@ def _is_alike(before: Answer, now: Answer) -> bool:
     return same_target and len(statuses) == 1 and before.login == now.login
 
 
-def _of_port(place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix] | None:
+def _of_port(context: Context, place: Place, side: str, before: Answer, now: Answer) -> tuple[Severity, str | Fix] | None:
     if before.connection == CLOSED:
         remedy = f"{CLUSTERS[side]} admits a client that was kept out: compare the firewalls, and the allow lists of the Service or the route"
         return None if now.connection == CLOSED else (Severity.EXPOSED, remedy)
     # A server that greets late was recorded as one that waits.
-    return None if now.connection in (before.connection, GREETS) else (Severity.DOWN, _look_at_pods(place, side))
+    return None if now.connection in (before.connection, GREETS) else (Severity.DOWN, _look_at_pods(context, place, side))
 
 
 def _of_certificate(place: Place, side: str, what: str, before: Answer, now: Answer) -> Iterator[Difference]:
@@ -176,13 +179,13 @@ def _route(place: Place) -> str:
     return f"{place.host.kind.partition('.')[0]} {place.host.namespace}/{place.host.ingress}" if place.host is not None else place.label
 
 
-def _look_at_pods(place: Place, side: str) -> Fix:
+def _look_at_pods(context: Context, place: Place, side: str) -> Fix:
     if place.host is not None and place.host.is_external:
         return Fix(_ADMIT_TALOS)
     owner = place.host or place.open_port
     namespace = owner.service_ref(side).namespace if owner is not None else ""
     return LookAtPod(
-        "look at the Pods of the app, at any relay of it on either cluster, and at their logs", f"kubectl get pods -n {shell_word(namespace)}"
+        "look at the Pods of the app, at any relay of it on either cluster, and at their logs", KUBECTL.line(context, side, namespace, "get", "pods")
     )
 
 
@@ -348,7 +351,7 @@ class Comparison:
         def send() -> list[Difference]:
             now = asking.ask(self.context, place, address, listen, self.timeout, headers=before.request_headers if before is not None else None)
             is_unused = before is not None and (before.connection, now.connection) == (CLOSED, WAITS) and self._waits_in_vain(place, address)
-            return [] if is_unused else list(differences(place, side, before, now, has_https=has_https))
+            return [] if is_unused else list(differences(self.context, place, side, before, now, has_https=has_https))
 
         return Request(f"{side} {place.key}", place.label, send)
 
@@ -364,12 +367,12 @@ class Comparison:
 
         def send() -> list[Difference]:
             now = ask(address)
-            found = list(differences(place, side, before, now, has_https=has_https))
+            found = list(differences(self.context, place, side, before, now, has_https=has_https))
             if not found:
                 return []
             on_k3s = ask(of_k3s) if of_k3s not in ("", address) else None
             if on_k3s is not None and not is_silent(on_k3s) and (is_silent(now) or is_silent(before)):
-                found = list(differences(place, side, on_k3s, now, has_https=has_https))
+                found = list(differences(self.context, place, side, on_k3s, now, has_https=has_https))
                 return [difference._replace(remedy=_ADMIT_TALOS) for difference in found] if may_be_switched_off(now, on_k3s) else found
             if may_be_switched_off(now, now if side == "source" else on_k3s or before):
                 notice = found[0]._replace(severity=Severity.NOTICE, now=f"{found[0].now} (its computer may be switched off)", remedy=_TRY_LATER)
@@ -411,7 +414,7 @@ class Comparison:
     def _compare_service(self, place: Place, side: Side, ask: Callable[[], PodAnswer]) -> list[Difference]:
         now = ask()
         may_be_dropped = now.timed_out and place.backend is not None and has_policies(self.context, side, place.backend[0].namespace)
-        difference = difference_of_service(place, side, self.before(place), now, has_policies=may_be_dropped)
+        difference = difference_of_service(self.context, place, side, self.before(place), now, has_policies=may_be_dropped)
         return [] if difference is None else [difference]
 
     def waited(self, name: str) -> float:

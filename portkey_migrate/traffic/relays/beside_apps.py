@@ -12,7 +12,7 @@ from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Step
-from portkey_migrate.core.text import shell_word
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.relays.objects import relay_pods
 from portkey_migrate.traffic.relays.steps import ActivateRelay, OfRelay
 
@@ -66,7 +66,7 @@ class StopRelay(OfRelay):
         if any(map(is_ready, relay_pods(context, self.side, self.relay))):
             return ok("a Pod of the relay is ready")
         if (left := self._seconds_left(_RESTART_SECONDS, change, context)) <= 0:
-            fix = Fix(to_copy=f"kubectl get pods -n {shell_word(self.relay.namespace)}")
+            fix = Fix(to_copy=KUBECTL.line(context, self.side, self.relay.namespace, "get", "pods"))
             return warn("no Pod of the relay is ready, so callers on Talos will not reach the app", fix)
         return not_yet("no Pod of the relay is ready", Ref(self.side, "Pod", self.relay.namespace, ""), "Pods to be ready", **{RETRY_AFTER: left})
 

@@ -13,7 +13,7 @@ from portkey_migrate.core.cluster.names import AUTHORITY, ENTRANCE, MADE_BY_FIEL
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.relays import haproxy, objects
 
 SIDES: tuple[Side, ...] = ("source", "target")
@@ -31,7 +31,7 @@ class MakeOnce(Step):
             return {MADE_BY_FIELD: context.key}
         if not value_at(observed.object, MADE_BY_FIELD):
             ref = self.ref(context)
-            look = shell_line(["kubectl", "get", ref.kind.lower(), ref.name, *(["-n", ref.namespace] if ref.namespace else [])])
+            look = KUBECTL.line(context, ref.system, ref.namespace, "get", ref.kind.lower(), ref.name)
             raise Blocked(f"{ref} exists, and `migrate` has not created it", why="relays need its name: rename or delete it", hint=look)
         return {}
 

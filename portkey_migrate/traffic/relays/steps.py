@@ -19,7 +19,8 @@ from portkey_migrate.core.model.inventory import BY_QUOTA
 from portkey_migrate.core.model.relays import ACTIVE, OTHER_SIDE, STANDBY, Relay
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry, Step
-from portkey_migrate.core.text import count, shell_word
+from portkey_migrate.core.text import count
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
 from portkey_migrate.traffic.relays.entrance import MakeOnce, node_ports_of
@@ -206,7 +207,7 @@ class ActivateRelay(_Switch):
             return self._settled(self.settle, change, context, ok(f"active, with {ready} of its Pods ready"))
         problem = "active, but no Pod of the relay is ready"
         if context.rolling_back:
-            fix = Fix(to_copy=f"kubectl get pods -n {shell_word(self.relay.namespace)}")
+            fix = Fix(to_copy=KUBECTL.line(context, self.side, self.relay.namespace, "get", "pods"))
             return warn(f"{problem}: users and callers on Talos do not reach the app", fix)
         return not_yet(problem, watch, "Pods to be ready")
 

@@ -20,7 +20,7 @@ from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, 
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
-from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.refresh.discovery import changes_of
 from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS
 from portkey_migrate.traffic.relays.policies import plugin_policies
@@ -142,7 +142,7 @@ def stand_ins_are_ready(context: Context) -> CheckResult:
     values = {"value": len(others) - len(waiting), "threshold": len(others), "cluster": "target"}
     if waiting:
         result = not_yet(f"no Pod is ready on Talos for a relay of {listed(waiting)}", Ref("target", "Pod", "", ""), "Pods to be ready", **values)
-        return result.changed(fix=Fix(to_copy=f"{kube_of(context, 'target').kubectl()} get replicasets,pods -A -l {RELAY_LABEL}"))
+        return result.changed(fix=Fix(to_copy=KUBECTL.line(context, "target", "", "get", "replicasets,pods", "-A", "-l", RELAY_LABEL)))
     if called := [app for app in changed if app in _called_apps(context)]:  # `migrate guard` reports the others
         return warn(f"{listed(called)} has changed on K3s, so calls from Talos may fail", Fix(to_copy="migrate refresh"), **values)
     return ok(f"the relays of {len(others)} planned apps are ready", **values)

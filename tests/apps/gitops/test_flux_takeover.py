@@ -39,6 +39,7 @@ def system_with(objects):
         all_objects=lambda: {"objects": objects.values(), "kinds": {}, "unread": {}},
         digest=lambda *place: resource_digest(b"key", objects[place[:3]], ()),
         refusal_of=lambda *_: "",
+        kubectl=lambda: ("kubectl", "--context", "home"),
     )
 
 
@@ -169,7 +170,7 @@ def test_error_of_flux_is_shown_at_once_although_it_has_never_succeeded(generati
         "observedGeneration": -1,
         "conditions": [{"type": "Ready", "status": status, "message": message, "observedGeneration": generation}],
     }
-    result = progress_of(found)
+    result = progress_of(Home().context(), found)
     assert (result.verdict, message in result.message) == (verdict, generation == 2)
 
 
@@ -178,7 +179,7 @@ def test_success_counts_once_flux_has_also_written_its_inventory(observed, verdi
     found = kustomization("notes", "./apps/notes")
     found["metadata"]["generation"] = 2
     found["status"] = {"observedGeneration": observed, "conditions": [{"type": "Ready", "status": "True", "observedGeneration": 2}]}
-    assert progress_of(found).verdict == verdict
+    assert progress_of(Home().context(), found).verdict == verdict
 
 
 @pytest.mark.parametrize(
@@ -187,7 +188,7 @@ def test_success_counts_once_flux_has_also_written_its_inventory(observed, verdi
         ("talos-root", str(NOTES), {}, "migrate git"),
         ("talos-root", str(NOTES), {"suspend": True}, "migrate git"),
         ("flux-system", str(NOTES), {}, "take that out of Talos' folder"),
-        ("everything", "Deployment/notes/notes", {}, "flux suspend kustomization -n flux-system everything"),
+        ("everything", "Deployment/notes/notes", {}, "flux --context home -n flux-system suspend kustomization everything"),
     ],
 )
 def test_fence_stays_while_git_would_create_the_app_again(holder, held, spec, fix):
@@ -203,7 +204,7 @@ def test_dependency_that_the_root_has_created_a_moment_later_is_waited_for(depen
     notes, settings = kustomization("notes", "./apps/notes"), kustomization("settings", "./settings")
     notes["status"]["conditions"] = [{"type": "Ready", "status": "False", "message": f"dependency 'flux-system/{dependency}' not found"}]
     top = kustomization("talos-root", "./talos", [notes, settings, manifest("Kustomization/flux-system/talos-root")])
-    assert root.folder_is_applied(ClusterObjects.from_manifests([top, notes, settings])).verdict == verdict
+    assert root.folder_is_applied(Home().context(), ClusterObjects.from_manifests([top, notes, settings])).verdict == verdict
 
 
 def context_of_takeover(home, *committed):

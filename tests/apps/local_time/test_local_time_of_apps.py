@@ -23,7 +23,7 @@ CHECK = "local-time-is-kept"
 
 def home_with(found, zone=BERLIN):
     home = TwoClusters([found], [])
-    home.systems["source"].kubectl = lambda: "kubectl --context k3s"
+    home.systems["source"].kubectl = lambda: ("kubectl", "--context", "k3s")
     home.plan = replace(home.plan, source=replace(home.plan.source, timezone=zone), accepted_losses=())
     return home
 

@@ -8,7 +8,7 @@ from portkey_migrate.apps.storage import postgres
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.model import Observation, Ref, unflatten
 
-RESTART = "kubectl annotate -n shop clusters.postgresql.cnpg.io db cnpg.io/fencedInstances-"
+RESTART = "kubectl --context target -n shop annotate clusters.postgresql.cnpg.io db cnpg.io/fencedInstances-"
 
 
 @pytest.mark.parametrize(("rolling_back", "command"), [(True, RESTART), (False, "")])
@@ -19,6 +19,7 @@ def test_only_a_rollback_gets_a_command_for_a_replica_that_lacks_transactions(ro
     servers = SimpleNamespace(
         last_checkpoint=lambda _: {"database": "1", "position": 20, "shut_down": True}, position=lambda _: {"database": "1", "position": 10}
     )
-    context = SimpleNamespace(get=lambda _: Observation(cluster), list=lambda *_: [pod], system=lambda _: servers, rolling_back=rolling_back)
+    systems = {"cloudnative-pg": servers, "target": SimpleNamespace(kubectl=lambda: ("kubectl", "--context", "target"))}
+    context = SimpleNamespace(get=lambda _: Observation(cluster), list=lambda *_: [pod], system=systems.get, rolling_back=rolling_back)
     result = postgres.is_complete(context, Ref("source", POSTGRES_CLUSTER, "shop", "db"))
     assert (result.verdict, result.fix.rpartition(": ")[2]) == ("not-yet", command)

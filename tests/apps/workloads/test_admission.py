@@ -78,7 +78,7 @@ def on_node(name):
 def test_question_about_a_device_excuses_only_the_label_of_a_device(demand, verdict):
     node = {"metadata": {"name": "cellar", "labels": {"kubernetes.io/hostname": "cellar"}}}
     source = SimpleNamespace(read=lambda _: Observation({"spec": {"template": {"spec": {**PLAIN, **demand}}}}))
-    target = SimpleNamespace(read=lambda _: Observation(None), list=lambda *_: ([node], ""), kubectl=lambda: "kubectl")
+    target = SimpleNamespace(read=lambda _: Observation(None), list=lambda *_: ([node], ""), kubectl=lambda: ("kubectl", "--context", "home"))
     app = App("shop", "copy", (), 60.0, 0.0, while_stopped={"talos": "Is its device connected?"})
     context = Context(
         "app/shop",

@@ -125,7 +125,7 @@ def test_placeholder_without_room_on_k3s_does_not_stop_a_rollback(clusters):
 
 def test_failed_pull_stops_a_rollback_until_the_workload_has_another_image(clusters, monkeypatch):
     monkeypatch.setattr(PullImages, "_serves_on_talos", lambda *_: True)
-    clusters.source.kubectl = lambda: "kubectl --context k3s"
+    clusters.source.kubectl = lambda: ("kubectl", "--context", "k3s")
     step = PullImages("source", "again", "Deployment", NAME, NAME, 0)
     on_k3s = clusters.source.get("Deployment")["spec"]["template"]["spec"]["containers"][0]
     failed = {"name": on_k3s["name"], "state": {"waiting": {"reason": "ImagePullBackOff", "message": "not found"}}}

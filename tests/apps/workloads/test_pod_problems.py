@@ -44,8 +44,8 @@ class Cluster:
         workload = {"metadata": {"name": "web"}, "spec": {"selector": {"matchLabels": {"app": "web"}}}}
         return {"Deployment": [workload], "Pod": self.pods, "Event": self.events}[kind], "1"
 
-    def kubectl(self) -> str:
-        return "kubectl --context talos"
+    def kubectl(self):
+        return ("kubectl", "--context", "talos")
 
 
 def pod(**status: Any) -> dict[str, Any]:

@@ -32,7 +32,6 @@ DEAF_SHELL = "Name:\tbash\nSigCgt:\t0000000000010002\n"
 def test_long_grace_period_blocks_only_if_the_pod_is_known_to_use_it(clusters, grace, hook, status, verdict):
     spec = {"terminationGracePeriodSeconds": grace, "containers": [{"name": "main", "lifecycle": {"preStop": hook}}]}
     clusters.source.get("Pod", "vaultwarden-1")["spec"] |= spec
-    clusters.source.kubectl = lambda: "kubectl"
     context = replace(clusters.context(), rollback_seconds=60.0, runner=lambda *_: CommandResult(0, status, ""))
     assert stop_fits_the_limit(context).verdict == verdict
 

@@ -33,7 +33,6 @@ MEMBER = INVENTORY.members[0]
 def prepared(clusters):
     context = clusters.context()
     context.migration.reached = lambda _, state: state == "prepared"
-    clusters.source.kubectl = clusters.target.kubectl = lambda: "kubectl"
     return context
 
 

@@ -45,7 +45,7 @@ def test_volume_without_a_known_healthy_replica_elsewhere_blocks(objects):
     result = run(context_of(objects))
     assert result.verdict == "block"
     assert result.message.endswith("No other machine is known to keep a healthy replica of notes/data")
-    assert "kubectl get replicas.longhorn.io" in result.fix
+    assert "kubectl --context talos get replicas.longhorn.io" in result.fix
 
 
 def test_replicas_are_no_copy_when_k3s_ends():
@@ -87,7 +87,7 @@ def test_only_attacher_blocks_until_the_drain_has_begun(home):
     home.source.put(pod("csi-attacher", serviceAccountName="longhorn-service-account"), budget("csi-attacher"))
     before, begun = (run(replace(home.context(), key=key), "drained-pods-come-back") for key in ("", "pm-1a2b-7"))
     assert (before.verdict, begun.verdict) == ("block", "ok")
-    assert before.fix == "kubectl -n csi-attacher scale deploy/csi-attacher --replicas=2"
+    assert before.fix == "kubectl --context talos -n csi-attacher scale deploy/csi-attacher --replicas=2"
 
 
 def on_talos(home, objects, other_servers=()):

@@ -46,5 +46,5 @@ class Api:
         taints = [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}] if name in self.tainted else []
         return {"metadata": {"name": name, "labels": labels}, "spec": {"taints": taints}, "status": status}
 
-    def kubectl(self) -> str:
-        return "kubectl --context talos"
+    def kubectl(self):
+        return ("kubectl", "--context", "talos")

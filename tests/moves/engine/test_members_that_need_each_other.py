@@ -23,9 +23,6 @@ class Cluster(ToySystem):
     def running(self):
         return [member.name for member in MEMBERS if self.objects[member.ref("source")][0]["spec"]["replicas"]]
 
-    def kubectl(self):
-        return "kubectl"
-
     def log_end(self, **_):
         return {"lines": (), "problem": ""}
 

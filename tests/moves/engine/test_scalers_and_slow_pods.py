@@ -48,9 +48,6 @@ class Cluster(ToySystem):
     def can_i(self, **_):
         return {"allowed": True}
 
-    def kubectl(self):
-        return "kubectl"
-
 
 @pytest.fixture
 def running(harness, monkeypatch):

@@ -104,7 +104,8 @@ def test_application_with_automated_sync_is_named(portkey: PlannedWorld) -> None
     """Its ApplicationSet is correct, but the app would start."""
     scenarios.apply(portkey.world, "target-not-paused", "pairdrop")
     result = registry.check_by_id("target-follows-an-allow-list").run(portkey.context())
-    assert (result.verdict, result.fix) == ("block", "argocd app set pairdrop --sync-policy none")
+    assert result.verdict == "block"
+    assert "patch applications.argoproj.io/pairdrop" in result.fix
 
 
 def test_missing_backups_are_a_warning(portkey: PlannedWorld) -> None:

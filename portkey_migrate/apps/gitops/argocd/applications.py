@@ -8,15 +8,17 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object
+from portkey_migrate.apps.objects.patch_commands import kubectl_lines
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import AUTOMATED
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Fields, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.plan.secrets import hide
-from portkey_migrate.core.text import shell_word
 
-REFRESH: Fields = {annotation_path("argocd.argoproj.io/refresh"): "normal"}
+_REFRESH = "argocd.argoproj.io/refresh"
+REFRESH: Fields = {annotation_path(_REFRESH): "normal"}
 IN_CLUSTER = "https://kubernetes.default.svc"
 #: With both, an Application leaves the pause of those that it deploys alone (facts/argo-cd#applications-of-an-application).
 IGNORED_PAUSE = {"group": "argoproj.io", "kind": "Application", "jsonPointers": ["/spec/syncPolicy/automated"]}
@@ -73,19 +75,19 @@ def in_git(application: Object | None, kind: str = "") -> list[Object]:
     return [resource for resource in resources if not resource.get("requiresPruning") and kind in ("", resource["kind"])]
 
 
-def rendering_of(application: Object) -> CheckResult:
+def rendering_of(context: Context, application: Object) -> CheckResult:
     """Whether Argo CD on Talos has rendered an Application, and its project allows it."""
     if value_at(application, next(iter(REFRESH))):
         return _waiting(application, "is being compared with Git")
     if error := _condition(application, "InvalidSpecError", "ComparisonError", "UnknownError"):
-        return _failure(application, error)
+        return _failure(context, application, error)
     is_compared = value_at(application, "status.sync.status") in ("Synced", "OutOfSync")
     return ok("Argo CD has rendered it", cluster="target") if is_compared else _waiting(application, "is not compared with Git yet")
 
 
-def progress_of(application: Object) -> CheckResult:
+def progress_of(context: Context, application: Object) -> CheckResult:
     """Whether Argo CD on Talos has applied all that Git has. A failure blocks before Argo CD has ended its retries (facts/argo-cd#errors)."""
-    if not (rendering := rendering_of(application)).passes:
+    if not (rendering := rendering_of(context, application)).passes:
         return rendering
     status, operation = value_at(application, "status.sync.status"), value_at(application, "status.operationState") or {}
     # Without `prune`, an object that has left Git keeps the Application out of sync.
@@ -93,7 +95,7 @@ def progress_of(application: Object) -> CheckResult:
         return ok("automatic sync is on and the app is in sync", sync=status, cluster="target")
     is_retrying = operation.get("phase") == "Running" and "Retrying attempt" in operation.get("message", "")
     error = operation["message"] if is_retrying else _condition(application, "SyncError")
-    return _failure(application, error) if error else _waiting(application, f"is {status}")
+    return _failure(context, application, error) if error else _waiting(application, f"is {status}")
 
 
 def words_of(message: str) -> str:
@@ -101,13 +103,28 @@ def words_of(message: str) -> str:
     return hide(_NOT_SHOWN.sub("", " ".join(message.split())))[:_LONGEST_MESSAGE]
 
 
+def refresh_command(context: Context, name: str, depth: str = "normal") -> list[Fix]:
+    """The command that lets Argo CD on Talos read Git again. With the depth `hard`, it also renders the Application again."""
+    return _command(context, "annotate", name, "--overwrite", f"{_REFRESH}={depth}")
+
+
+def pause_command(context: Context, name: str) -> list[Fix]:
+    """The command that turns off the automatic sync of an Application on Talos."""
+    return _command(context, "patch", name, "--type=merge", "-p", '{"spec":{"syncPolicy":{"automated":null}}}')
+
+
+def _command(context: Context, verb: str, name: str, *arguments: str) -> list[Fix]:
+    namespace = context.names("target").argocd_namespace
+    return kubectl_lines(context, "target", ["-n", namespace, verb, f"applications.argoproj.io/{name}"], list(arguments))
+
+
 def _condition(application: Object, *types: str) -> str:
     return next((condition["message"] for condition in value_at(application, "status.conditions") or () if condition["type"] in types), "")
 
 
-def _failure(application: Object, message: str) -> CheckResult:
+def _failure(context: Context, application: Object, message: str) -> CheckResult:
     name = application["metadata"]["name"]
-    fix = Fix("correct that, and then on Talos", f"argocd app get {shell_word(name)} --hard-refresh")
+    fix = [Fix("correct that, and then:"), *refresh_command(context, name, "hard")]
     return block(f"Argo CD on Talos says of Application {name}: {words_of(message)}", fix, cluster="target")
 
 

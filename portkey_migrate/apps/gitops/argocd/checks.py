@@ -18,7 +18,7 @@ from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import listed
 
 _PAUSE_CONFIRMED_AFTER = 2.0  # seconds; an ApplicationSet reverts a pause within 20 to 40 ms (facts/argo-cd#changes-to-generated-applications)
 TOLERATED = frozenset({"/spec/syncPolicy", "/spec/syncPolicy/automated"})
@@ -147,7 +147,7 @@ def target_gitops_is_paused(context: Context) -> CheckResult:  # noqa: PLR0911 (
             fix = FileEdit("commit to the target's ApplicationSet: no spec.template.spec.syncPolicy.automated")
             return block(f"automated sync of Application {name} is on", fix, value=value_at(application, AUTOMATED), **values)
         has_begun = context.migration.reached(context.subject, "prepared")  # then only the commit refuses a restore
-        if not (result := (None if has_begun else _restore_by(application)) or rendering_of(application)).passes:
+        if not (result := (None if has_begun else _restore_by(application)) or rendering_of(context, application)).passes:
             return result
     return ok(f"Application {', '.join(inventory_of(context).applications)} exists, automated sync is off", value="off", **values)
 
@@ -200,7 +200,7 @@ def _drift(context: Context, name: str, application: Mapping[str, Any] | None) -
     status = value_at(application, "status.sync.status")
     if application.get("operation") or value_at(application, "status.operationState.phase") == "Running":
         return not_yet("a sync operation is running", watch=watch, waits_for="Argo CD to finish its operation", cluster="target")
-    if (rendering := rendering_of(application)).verdict == "block":
+    if (rendering := rendering_of(context, application)).verdict == "block":
         return rendering
     if status not in ("Synced", "OutOfSync"):
         return unknown(f"Argo CD reports {status or 'no status'} for Application {name}", value=status, threshold="Synced", cluster="target")
@@ -234,12 +234,13 @@ def _differences(context: Context, name: str, application: Mapping[str, Any]) ->
         refs = [ref for ref in refs if on_target[ref] is not None and not _is_ours(ref, on_target[ref], inventory)]
     foreign = sorted(f"{ref.kind} {ref.name}" for ref in refs)
     values = {"value": len(foreign), "threshold": 0, "cluster": "target"}
+    look = f"look at the diff of Application {name} in the Argo CD of Talos"
     if foreign:
-        remedy = Fix("look at the differences, then commit the wanted values", f"argocd app diff {shell_word(name)}")
+        remedy = f"{look}, then commit the wanted values"
         return block(f"Argo CD would change {', '.join(foreign)}", remedy, **values)
     if waiting:
         fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git and turn on automatic sync")
         return warn(f"automatic sync of Application {name} stays off on Talos, because it also deploys {listed(waiting)}", fix, **values)
     if created:
-        return warn(f"Argo CD will also create {listed(created)}", Fix(to_copy=f"argocd app diff {shell_word(name)}"), **values)
+        return warn(f"Argo CD will also create {listed(created)}", look, **values)
     return ok(f"Application {name} is {value_at(application, 'status.sync.status')}; no other object differs", **values)

@@ -108,7 +108,7 @@ class ResumeSync(Step):
             return ok(self.reason_to_leave(context))
         if change.compare(observed := context.get(change.ref)) != "after":
             return super().verify(change, context)
-        return progress_of(observed.object or {}) if is_automated(observed.object) else ok("automatic sync is off")
+        return progress_of(context, observed.object or {}) if is_automated(observed.object) else ok("automatic sync is off")
 
 
 class StagedSync(Step):

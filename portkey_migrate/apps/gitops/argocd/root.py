@@ -6,7 +6,16 @@ from collections.abc import Iterator, Sequence
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd import folder
-from portkey_migrate.apps.gitops.argocd.applications import REFRESH, generator_of, in_git, is_automated, progress_of, rendering_of
+from portkey_migrate.apps.gitops.argocd.applications import (
+    REFRESH,
+    generator_of,
+    in_git,
+    is_automated,
+    pause_command,
+    progress_of,
+    refresh_command,
+    rendering_of,
+)
 from portkey_migrate.apps.gitops.engine import folder_request
 from portkey_migrate.apps.gitops.folder import MARKER_FILE, ROOT
 from portkey_migrate.core.cluster.context import Context
@@ -17,7 +26,6 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
-from portkey_migrate.core.text import shell_word
 
 #: With this field, Argo CD reads single files and ignores kustomization.yaml.
 _DIRECTORY = "spec.source.directory"
@@ -74,14 +82,16 @@ def folder_is_applied(context: Context) -> CheckResult:
     root = context.get(context.application("target", ROOT)).object
     if root is None or value_at(root, _DIRECTORY):
         return block("Talos does not follow its folder in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
-    if not (result := progress_of(root)).passes:
+    if not (result := progress_of(context, root)).passes:
         return result
     names = [entry["name"] for entry in in_git(root, "Application")]
     if ROOT not in names:
         fix = CommitOfTalosFolder(_COMMIT)
         return not_yet(f"{ROOT} does not deploy itself", context.application("target", ""), "Argo CD", cluster="target").changed(fix=fix)
     applications = filter(None, (context.get(context.application("target", name)).object for name in names))
-    result = first_problem((progress_of(found) if is_automated(found) else rendering_of(found) for found in applications), none=result)
+    result = first_problem(
+        (progress_of(context, found) if is_automated(found) else rendering_of(context, found) for found in applications), none=result
+    )
     return ok(f"{ROOT} and all that it deploys come from Git", cluster="target") if result.passes else result
 
 
@@ -91,11 +101,11 @@ def has_let_go(context: Context) -> CheckResult:
         root = context.get(context.application("target", ROOT)).object
         if not value_at(root, _DIRECTORY) and any(entry["name"] == name for entry in in_git(root, "Application")):
             what = f"{ROOT} still deploys Application {name} from Git, which could start the app on both clusters"
-            fix = CommitOfTalosFolder(f"{_COMMIT}, and then on Talos", f"argocd app get {shell_word(ROOT)} --refresh")
+            fix = [CommitOfTalosFolder(f"{_COMMIT}, and then:"), *refresh_command(context, ROOT)]
             return not_yet(what, context.application("target", ""), "your commit", cluster="target").changed(fix=fix)
         if is_automated(context.get(context.application("target", name)).object):
             what = f"Application {name} on Talos syncs automatically, so the app would run on both clusters"
-            return block(what, Fix("on Talos", f"argocd app set {shell_word(name)} --sync-policy none"), cluster="target")
+            return block(what, pause_command(context, name), cluster="target")
     return ok("Argo CD on Talos would not create the app again", cluster="target")
 
 

@@ -32,8 +32,9 @@ from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.clients import FLUX_CLI
 
 _CONTAINERS = (".template.spec.containers", ".template.spec.initContainers")
 #: What the move itself has changed since the copy, and what stands for content that was not recorded.
@@ -126,7 +127,7 @@ def _is_usable(context: Context, key: ObjectKey, *, is_variables: bool) -> Check
     if missing := sorted({*(value_at(original, "data") or ())} - {*(found.get("data") or ())}):
         return block(f"{named} on Talos lacks the variables {listed(missing)}", "add them there", cluster="target")
     # A repository of charts in a registry has no status.
-    return progress_of(found) if is_source(key) and value_at(found, "spec.type") != "oci" else ok()
+    return progress_of(context, found) if is_source(key) and value_at(found, "spec.type") != "oci" else ok()
 
 
 def _refusal(context: Context, key: ObjectKey, original: Object) -> str:
@@ -199,7 +200,7 @@ def _consequences(context: Context, copied: Sequence[str]) -> Iterator[tuple[str
         if name not in copied and not context.exists(Ref("target", kind, namespace, short + PARENT_SUFFIX)):
             yield f"{kind} {short} deploys other Kustomizations, so the app follows Git only with Talos' own folder", Fix(to_copy="migrate git")
         elif waiting := waiting_for(context, Ref("target", kind, namespace, short), f"resume-flux:target/{kind}/{short}"):
-            resume = shell_line(["flux", "resume", kind.lower(), "-n", namespace, short])
+            resume = FLUX_CLI.line(context, "target", namespace, "resume", kind.lower(), short)
             fix = FileEdit("commit the other apps. If these objects do not move, take them out of Git, then", resume)
             yield f"{kind} {short} stays suspended on Talos, because it also deploys {listed(waiting)}", fix
         elif restarted := _pinned_workloads_of_others(context, name):

@@ -108,7 +108,7 @@ class Flux(GitOps):
         return FluxFolder(request).build()
 
     def folder_is_applied(self, context: Context) -> CheckResult:
-        return root.folder_is_applied(objects_on_talos(context, self.deployer_kinds))
+        return root.folder_is_applied(context, objects_on_talos(context, self.deployer_kinds))
 
 
 def _refuse_node_folders(inventory: AppInventory) -> None:

@@ -8,13 +8,14 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.deployers import kustomization_contents
 from portkey_migrate.apps.assignment.objects import Object, labels_of
 from portkey_migrate.core.cluster.conditions import condition_of
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, kind_name
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok
 from portkey_migrate.core.plan.secrets import hide
-from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube.clients import FLUX_CLI
 
 KUSTOMIZATION, RELEASE = "Kustomization", "HelmRelease"
 SUSPEND = "spec.suspend"
@@ -87,7 +88,7 @@ def needs_of(deployers: Iterable[ObjectKey], assignment: Assignment) -> list[Obj
     return list(found)
 
 
-def progress_of(manifest: Object, outdated: Iterable[str] = ()) -> CheckResult:
+def progress_of(context: Context, manifest: Object, outdated: Iterable[str] = ()) -> CheckResult:
     """Whether Flux on Talos has reconciled the current generation of an object. A failure blocks at once, with Flux' own words."""
     key, ready = ObjectKey.of(manifest), condition_of(manifest, "Ready")
     kind, watch = key.kind.partition(".")[0], Ref("target", key.kind, key.namespace, "")
@@ -100,6 +101,6 @@ def progress_of(manifest: Object, outdated: Iterable[str] = ()) -> CheckResult:
         return ok(message or "is ready", cluster="target")
     if is_current and ready.get("status") == "False" and not any(words in message for words in (*_PASSING, *outdated)):
         subject = ["source", kind.removesuffix("Repository").replace("HelmChart", "chart").lower()] if is_source(key) else [kind.lower()]
-        fix = Fix("correct that, and then on Talos", shell_line(["flux", "reconcile", *subject, "-n", key.namespace, key.name]))
+        fix = Fix("correct that, and then on Talos", FLUX_CLI.line(context, "target", key.namespace, "reconcile", *subject, key.name))
         return block(f"Flux says of {kind} {key.name}: {message}", fix, cluster="target")
     return not_yet(f"{kind} {key.name}: {message or 'Flux has not answered yet'}", watch, "Flux to apply it", cluster="target")

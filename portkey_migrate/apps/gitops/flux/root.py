@@ -24,7 +24,8 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, flatten
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, inventory_of
-from portkey_migrate.core.text import listed, shell_line
+from portkey_migrate.core.text import listed
+from portkey_migrate.systems.kube.clients import FLUX_CLI, KUBECTL
 
 FOLDER_KINDS = (KUSTOMIZATION, RELEASE, "GitRepository")
 _PATCHES = "spec.patches"
@@ -99,7 +100,8 @@ class GiveInlineSettings(StepOnTalos):
         moving = next((moving for moving in folder.moving.values() if moving.key_on_talos.ref("target") == self.ref(context)), None)
         if moving is not None and (changed := folder.changed_inline_fields(moving)):
             what = f"Kustomization {self.object} differs between the clusters in {listed(changed)}, so this would change what runs on Talos"
-            raise Blocked(what, why="make them equal, in the Git of K3s or with `kubectl edit` on Talos")
+            edit = KUBECTL.line(context, "target", moving.key_on_talos.namespace, "edit", "kustomization", moving.key_on_talos.name)
+            raise Blocked(what, fix=Fix("make them equal, in the Git of K3s or on Talos", edit))
         return flatten(folder.spec_of(moving), "spec") if moving is not None else {}
 
 
@@ -126,25 +128,25 @@ def takeover_items(objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]
     return [*needs, MakeRoot(*root), FetchSource(*source)], [*inline, ReleaseRoot(*root)]
 
 
-def folder_is_applied(on_talos: ClusterObjects) -> CheckResult:
+def folder_is_applied(context: Context, on_talos: ClusterObjects) -> CheckResult:
     root = next((manifest for manifest in on_talos.list(KUSTOMIZATION) if manifest["metadata"]["name"] == ROOT), None)
     if root is None or value_at(root, _PATCHES) == _ONLY_THE_MARKER:
         return block("Talos does not follow its folder in Git", Fix(to_copy="migrate advance task git-takes-over"), cluster="target")
     if value_at(root, "status.lastHandledReconcileAt") != value_at(root, _REQUESTED):
         return not_yet(f"Kustomization {ROOT} has not run yet", Ref("target", KUSTOMIZATION, "", ""), "Flux to apply it", cluster="target")
-    if not (result := progress_of(root)).passes:
+    if not (result := progress_of(context, root)).passes:
         return result
     if ObjectKey.of(root) not in applied_by(root):
         fix = CommitOfTalosFolder("run `migrate git`, then commit and push what it writes")
         return block(f"the folder in Git lacks Kustomization {ROOT}", fix, cluster="target")
-    return _are_ready([manifest for key in applied_by(root) if key.kind in (KUSTOMIZATION, RELEASE) and (manifest := on_talos.get(key))])
+    return _are_ready(context, [manifest for key in applied_by(root) if key.kind in (KUSTOMIZATION, RELEASE) and (manifest := on_talos.get(key))])
 
 
-def _are_ready(deployed: Sequence[Object]) -> CheckResult:
+def _are_ready(context: Context, deployed: Sequence[Object]) -> CheckResult:
     """A failure comes first, because others can be waiting for that Kustomization."""
     # The root applies its folder one by one, so Flux can miss a dependency that exists a moment later.
     outdated = [f"dependency '{key.namespace}/{key.name}' not found" for key in map(ObjectKey.of, deployed)]
-    results = [progress_of(manifest, outdated) for manifest in deployed if not value_at(manifest, SUSPEND)]
+    results = [progress_of(context, manifest, outdated) for manifest in deployed if not value_at(manifest, SUSPEND)]
     results.sort(key=lambda found: found.verdict != "block")
     if not (result := first_problem(results, none=ok())).passes:
         return result
@@ -168,7 +170,7 @@ def has_let_go(context: Context) -> CheckResult:
         holder, is_suspended = ObjectKey.of(manifest), value_at(manifest, SUSPEND)
         held = [f"{key.kind} {key.name}" for key in applied_by(manifest) if key in deleted and (key.kind == KUSTOMIZATION or not is_suspended)]
         if held and value_at(manifest, _PATCHES) != _ONLY_THE_MARKER:
-            suspend = shell_line(["flux", "suspend", "kustomization", "-n", holder.namespace, holder.name])
+            suspend = FLUX_CLI.line(context, "target", holder.namespace, "suspend", "kustomization", holder.name)
             fix = (
                 CommitOfTalosFolder("run `migrate git`, commit and push what it writes, and let Flux fetch that")
                 if holder.name == ROOT

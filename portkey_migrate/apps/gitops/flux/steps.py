@@ -145,7 +145,7 @@ class ResumeFlux(_FluxStep):
             return ok(self.reason_to_leave(context))
         result = super().verify(change, context)
         found = context.get(change.ref).object if result.passes and not change.after.get(SUSPEND) else None
-        return result if found is None else progress_of(found)
+        return result if found is None else progress_of(context, found)
 
     def _original(self, context: Context) -> ObjectKey:
         key = ObjectKey(self.object_kind, self.namespace, self.object)

@@ -1,0 +1,40 @@
+"""Builds the commands of kubectl and similar programs, always for one cluster.
+
+Both clusters have objects of the same names, so a command that follows the current context can change the wrong one.
+`argocd` is missing on purpose: it follows its own login (facts/argo-cd#the-cluster-of-the-cli).
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from portkey_migrate.core.text import shell_line
+from portkey_migrate.systems.kube import kube_of
+
+if TYPE_CHECKING:
+    from portkey_migrate.core.cluster.context import Context
+
+
+@dataclass(frozen=True)
+class Client:
+    """A program that finds its cluster in a kubeconfig."""
+
+    program: str
+    context_option: str = "--context"
+
+    def words(self, context: Context, side: str, namespace: str, *arguments: str) -> list[str]:
+        """The words of a command. `namespace` is "" for a command that needs none."""
+        *front, _, name = kube_of(context, side).kubectl()
+        front[front.index("kubectl")] = self.program
+        within = ["-n", namespace] if namespace else []
+        return [*front, self.context_option, name, *within, *arguments]
+
+    def line(self, context: Context, side: str, namespace: str, *arguments: str) -> str:
+        """A command for the operator to copy, with each word quoted."""
+        return shell_line(self.words(context, side, namespace, *arguments))
+
+
+KUBECTL = Client("kubectl")
+FLUX_CLI = Client("flux")
+VELERO_CLI = Client("velero", "--kubecontext")

@@ -66,6 +66,7 @@ class Wait(_OfSubject, _Seconds):
     why: str
     waits_for: str
     progress: NotRequired[float]  # from 0 to 1
+    normal: NotRequired[bool]  # `why` quotes an error that is expected so far, so screens show only `waits_for`
 
 
 class Result(_OfSubject):

@@ -83,7 +83,7 @@ class Snapshot:
 
 @dataclass(frozen=True)
 class HistoryEntry:
-    """A transition, or the results of entry checks that refused one."""
+    """A transition with the results of its entry checks, or the results of one run of such checks."""
 
     at: datetime  # when the transition began, or when the entry checks ran
     subject: str
@@ -308,11 +308,24 @@ def history(state: Path, subject: str | None = None, since: datetime | None = No
     limits = {"subject": subject, "since": when(since)}
     with reading(path) as db:
         moves = select(db, Transition, "WHERE (:subject IS NULL OR subject = :subject) AND (:since IS NULL OR begun >= :since) ORDER BY id", limits)
-        entries = [HistoryEntry(move.begun, move.subject, _whole(db, move)) for move in moves]
+        with_move = 'WHERE "transition" IS NOT NULL AND (:subject IS NULL OR subject = :subject) ORDER BY id'
+        of_moves = grouped((record.transition, record) for record in select(db, CheckRecord, with_move, limits))
+        entries = [HistoryEntry(move.begun, move.subject, _whole(db, move), of_moves.get(move.id, ())) for move in moves]
         without_move = 'WHERE "transition" IS NULL AND (:subject IS NULL OR subject = :subject) AND (:since IS NULL OR at >= :since) ORDER BY id'
         refusals = grouped(((record.at, record.subject), record) for record in select(db, CheckRecord, without_move, limits))
         entries += [HistoryEntry(at, subject_id, None, check_records) for (at, subject_id), check_records in refusals.items()]
-    return sorted(entries, key=lambda entry: entry.at)
+    return [*_with_entry_checks(sorted(entries, key=lambda entry: entry.at))]
+
+
+def _with_entry_checks(entries: Sequence[HistoryEntry]) -> Iterator[HistoryEntry]:
+    """Gives each move forward the checks that let it begin. They are recorded before it has an id, as the previous entry of its subject."""
+    passed: dict[str, Sequence[CheckRecord]] = {}
+    for entry in entries:
+        before = passed.pop(entry.subject, ())
+        if entry.move is None and all(record.result.passes for record in entry.check_records):
+            passed[entry.subject] = entry.check_records
+        is_forward = entry.move is not None and entry.move.transition.direction == "forward"
+        yield replace(entry, check_records=(*before, *entry.check_records)) if is_forward else entry
 
 
 #: Some changes contain a time, for example that of a backup request. It differs between runs.

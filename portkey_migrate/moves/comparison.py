@@ -28,13 +28,14 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.queries import Queries
 
 SAME_ON_K3S = "Make the same change on K3s first"
+_SHOWN_FIELDS = 8
 #: Annotations of controllers that write an object without owning it.
 _WRITERS = ("cert-manager.io/", "reconcile.external-secrets.io/", "objectset.rio.cattle.io/", "reflector.v1.k8s.emberstack.com/reflects")
 _RENEWED_TYPES, _RENEWED_KEYS = (ACCOUNT_TOKEN, "kubernetes.io/tls", "kubernetes.io/dockerconfigjson"), {"ca.crt", "ca.key", "tls.crt", "tls.key"}
 
 
 class Difference(NamedTuple):
-    text: str  # names the object, and never a value of it
+    text: str  # names the object and its fields, and never a value of it
     sides: tuple[str, ...] = ()  # the clusters that have, or may have, the only copy of the change
     remedy: str = ""  # "": a rollback need not ask
     carry: CarrySetting | None = None
@@ -114,7 +115,9 @@ class _Comparison:
         if key.kind == IMAGE and self.record.digests and str(key) in self.now["target"]:
             yield self._image(key, ("target",))
         elif key.kind in SETTINGS and str(key) in self.now["target"] and not self._is_renewed(key):
-            yield Difference(f"{key} differs between K3s and Talos, and no record says which has changed", tuple(CLUSTERS))
+            yield Difference(
+                f"{key} differs between K3s and Talos, and no record says which has changed{self._differing_fields(key)}", tuple(CLUSTERS)
+            )
 
     def _changed(self, key: ObjectKey) -> Iterator[Difference]:
         name, then = str(key), self.record.states
@@ -128,7 +131,7 @@ class _Comparison:
         elif key.kind == IMAGE:
             yield self._image(key, sides)
         elif "target" not in sides:
-            yield Difference(f"{key} was changed on K3s only", sides)
+            yield Difference(f"{key} was changed on K3s only{self._differing_fields(key)}", sides)
         elif key in self.target.others:
             yield Difference(f"{key} on Talos {self.now['target'][name]}, and does not go back", sides, "Stop it, and create it on K3s afterwards")
         elif key.kind in SETTINGS and changed == ["target"] and name in self.now["source"]:
@@ -143,14 +146,14 @@ class _Comparison:
         return key.kind in BUILT_IN and all(key in app.own for app in self.apps) and not self._differing_fields(key)
 
     def _differing_fields(self, key: ObjectKey) -> str:
-        """The journal has only a digest of a workload, so this compares the clusters."""
+        """The journal has only a digest of an object, so this compares the clusters."""
         if key.kind == "Service":
             return " (its endpoints or its external name)"
-        if any(key not in app.own for app in self.apps):
+        if any(str(key) not in self.now[app.side] or key in app.others for app in self.apps):
             return ""
         on_k3s, on_talos = (app.fields_of(key) for app in self.apps)
         names = sorted(name for name in {*on_k3s, *on_talos} if on_k3s.get(name) != on_talos.get(name))
-        return f" (the clusters differ in {listed(names, len(names))})" if names else ""
+        return f" (the clusters differ in {listed(names, _SHOWN_FIELDS)})" if names else ""
 
     def _image(self, key: ObjectKey, sides: tuple[str, ...]) -> Difference:
         text = f"{key.name} has the new image {self.now[sides[-1]][str(key)]} on {CLUSTERS[sides[-1]]}"
@@ -159,6 +162,7 @@ class _Comparison:
     def _setting(self, key: ObjectKey) -> Difference:
         """A Secret or a ConfigMap that has changed on Talos alone."""
         name, then, remedy = str(key), self.record.states, SAME_ON_K3S
+        changed = f"{key} was changed on Talos{self._differing_fields(key)}"
         old, new = (app.objects(key.kind)[key] for app in self.apps)
         can_i, assignment = kube_of(self.context, "source").can_i, read_assignment(self.context, self.context.app)
         if self._has_controller(key):
@@ -172,11 +176,11 @@ class _Comparison:
         elif old.get("immutable") or old.get("type") != new.get("type"):
             obstacle, remedy = "K3s cannot update it", "Create it anew on K3s first"
         elif not all(can_i(verb=verb, kind=key.kind, namespace=key.namespace)["allowed"] for verb in ("get", "create", "patch")):
-            text, remedy = f"{key} was changed on Talos, but `migrate` may not change it on K3s", f"{SAME_ON_K3S}, or apply `migrate roles`"
+            text, remedy = f"{changed}, but `migrate` may not change it on K3s", f"{SAME_ON_K3S}, or apply `migrate roles`"
             return Difference(text, ("target",), "" if self._is_renewed(key) else remedy, lacks_permission=True)
         else:
-            return Difference(f"{key} was changed on Talos", ("target",), carry=CarrySetting(*key, self.now["source"][name]))
-        return Difference(f"{key} was changed on Talos, but {obstacle}", ("target",), "" if self._is_renewed(key) else remedy)
+            return Difference(changed, ("target",), carry=CarrySetting(*key, self.now["source"][name]))
+        return Difference(f"{changed}, but {obstacle}", ("target",), "" if self._is_renewed(key) else remedy)
 
     def _has_controller(self, key: ObjectKey) -> bool:
         both = [found for app in self.apps if (found := app.objects(key.kind).get(key))]

@@ -95,7 +95,7 @@ def dns_is_recorded(context: Context) -> CheckResult:
         on_talos = _address(context, port, "target") if port.is_forwarded and context.migration.reached(context.subject, "prepared") else ""
         if on_talos and (problem := _problem(context, on_talos, list(server.names))):
             if context.seconds_since(f"silence of {on_talos}") < _PATIENCE:
-                return not_yet(problem, waits_for="Talos to forward UDP")
+                return not_yet(problem, waits_for="Talos to forward UDP").normal_for(15)
             what = f"UDP does not pass from Talos to K3s: {problem}. Its clients have to know both {address} and {on_talos}"
             fix = Fix("let each cluster reach the UDP ports 30000 to 32767 of the other's nodes, then run", "migrate refresh")
             result = known_loss(context, "udp-clients", what, fix)
@@ -186,7 +186,7 @@ def dns_since_the_move(context: Context) -> CheckResult:
     problems = _problems(context, _places(context), _TIMEOUT)
     if lost := [name for name in resolved_before(context) if not context.resolve(name)]:
         problems.append(f"{listed(lost)} had an address before the move, and has none on this computer")
-    return not_yet("; ".join(problems), waits_for="DNS") if problems else ok()
+    return not_yet("; ".join(problems), waits_for="DNS").normal_for(15) if problems else ok()
 
 
 # ---- the end of K3s ----

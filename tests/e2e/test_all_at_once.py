@@ -140,7 +140,7 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     assert (target.volume_folder("unchanged", "unchanged") / "settings").read_text() == "constant\n"
 
     assert "migrate finish" in home.migrate("advance")
-    ending = home.do("finish")
+    ending = home.do("finish -o wide")
     assert all(check in home.migrate("history task migrate-finish -o json") for check in ("k3s-address-is-free", "talos-answers-at-k3s-address"))
     assert "of a CronJob; keep it in your manifests" in ending
     assert f"Talos takes over {K3S_ADDRESS}" in ending

@@ -141,7 +141,7 @@ def move_vaultwarden_again(home):
 def finish(home):
     home.site.set_addresses([f"{app}.home.arpa" for app in APPS], home.target.machine.address)
     advance_until(home, lambda output: "migrate finish" in output)
-    assert "source.helm.parameters" in home.do("finish")
+    assert "source.helm.parameters" in home.do("finish -o wide")
     home.source.stop()
     assert home.faults() == []
 

@@ -134,7 +134,7 @@ def test_no_controller_destroys_a_copied_claim(case):
 
     case.site.set_addresses({"notes.home.arpa"}, talos.machine.address)
     talos.request("DELETE", f"{CLAIMS}/larger")
-    assert "Talos, retained volume" in case.migrate(f"finish --confirm {PLAN_NAME}")
+    assert "Talos, retained volume" in case.migrate(f"finish -o wide --confirm {PLAN_NAME}")
     assert policies(talos) == dict.fromkeys(IN_GIT, "Delete") | {"larger": "Retain"}
 
 

@@ -178,7 +178,7 @@ def finishes(case, player):
     assert case.faults() == []
     case.stop_users()
     case.site.set_addresses({"player.home.arpa"}, case.target.machine.address)
-    assert "ExistingVolumeConfig" in player.do("finish")
+    assert "ExistingVolumeConfig" in player.do("finish -o wide")
     assert player.files_on(case.target) == player.files
 
 

@@ -51,6 +51,6 @@ def test_old_card_is_the_way_back_and_a_used_one_is_refused(one_board):
     assert "was used before" in home.migrate("advance", answer=put_in_the_used_card, status=STOPPED)
     home.start_new_card(NAME)
     wait_for("the end of the plan", lambda: home.phases_are_closed() or not home.do("advance"), 1800)
-    assert "erase it yourself" in home.do("finish")
+    assert "erase it yourself" in home.do("finish -o wide")
     assert home.faults() == []
     assert all(user.saved_ids() for user in home.judge.users.values())

@@ -188,7 +188,7 @@ def finish_while_an_api_server_answers(home):
     looks = []
     watcher = Repeated(lambda: looks.append({name for name in (BARN, "garage") if home.target.answers_at(ADDRESSES[name])}), 0.3)
     home.stack.callback(watcher.stop)
-    assert "discovery" not in home.do("finish")
+    assert "discovery" not in home.do("finish -o wide")
     ended = len(looks)
     time.sleep(40)  # no event shows that a late restart stays away, so the watcher goes on for twice the delay of the kubelet
     watcher.stop()

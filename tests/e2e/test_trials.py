@@ -72,7 +72,7 @@ def test_kept_trial_of_a_forgotten_app_is_named_and_removed(case):
     case.source.kubectl("delete", "namespace", "blog")
 
     assert "Its trial stays on Talos" in case.migrate("forget app blog --confirm home")
-    assert "Talos, trial: app/blog" in case.migrate("finish --confirm home")
+    assert "Talos, trial: app/blog" in case.migrate("finish -o wide --confirm home")
     assert "namespace/pm-try-blog" not in leftovers(case)
 
 
@@ -165,7 +165,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
 
     assert "namespace/pm-try-herald" not in leftovers(case)
     status = case.migrate("status app herald")
-    assert "could not run" in status
+    assert "was refused" in status
     assert "does not enforce the NetworkPolicy" in status
     assert "It was not tried: no program on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
     assert case.served_by("http://herald.home.arpa/") == "cellar"

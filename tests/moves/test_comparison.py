@@ -151,9 +151,9 @@ def test_ordinary_life_is_no_change(home, change):
 @pytest.mark.parametrize(
     ("change", "text", "outcome"),
     [
-        (lambda _, talos: new_password(talos), "Secret/shop/key was changed on Talos", "carried"),
-        (lambda k3s, _: new_password(k3s), "Secret/shop/key was changed on K3s only", "said"),
-        (new_password, "Secret/shop/key was changed on K3s and on Talos", "asked"),
+        (lambda _, talos: new_password(talos), "Secret/shop/key was changed on Talos (the clusters differ in key key)", "carried"),
+        (lambda k3s, _: new_password(k3s), "Secret/shop/key was changed on K3s only (the clusters differ in key key)", "said"),
+        (new_password, "Secret/shop/key was changed on K3s and on Talos (the clusters differ in key key)", "asked"),
         (lambda _, talos: talos.objects.pop("shop"), "Deployment/shop/shop was removed on Talos", "said"),
         (lambda _, talos: talos.container.update(args=["-v"]), NEW_ARGUMENTS, "asked"),
         (lambda _, talos: talos.container.update(image="web:1@sha256:new"), "shop/web has the new image web:1@sha256:new on Talos", "asked"),
@@ -181,7 +181,7 @@ def test_change_is_found(home, change, text, outcome):
 def test_setting_that_cannot_go_back_is_asked_about(home, before, obstacle):
     before(home.k3s)
     home.move().talos.secret["data"] = {"key": "hmac:new"}
-    assert home.found() == {f"Secret/shop/key was changed on Talos, but {obstacle}": "asked"}
+    assert home.found() == {f"Secret/shop/key was changed on Talos (the clusters differ in key key), but {obstacle}": "asked"}
 
 
 def test_new_claim_is_named_also_if_k3s_has_one_of_that_name(home):
@@ -260,7 +260,10 @@ def test_role_that_may_not_carry_a_setting_warns_and_only_the_deletion_asks(home
     new_password(home.talos)
     rollback = home.rollback()
     assert (rollback.warning(), rollback.rows([])) == ("", [])
-    assert "Warning: Secret/shop/key was changed on Talos, but `migrate` may not change it on K3s. Make" in home.said[-1]["text"]
+    assert (
+        "Warning: Secret/shop/key was changed on Talos (the clusters differ in key key), but `migrate` may not change it on K3s. Make"
+        in home.said[-1]["text"]
+    )
     assert "this deletes shop on Talos" in home.rollback("planned").warning()
 
 
@@ -353,7 +356,7 @@ def test_new_destination_of_a_service_is_named_until_both_clusters_have_it(with_
 
 def test_destination_that_only_k3s_has_got_is_named(with_nas):
     with_nas.k3s.objects["addresses"]["endpoints"] = [{"addresses": ["192.0.2.79"]}]
-    assert with_nas.found() == {"Service/shop/nas was changed on K3s only": "said"}
+    assert with_nas.found() == {"Service/shop/nas was changed on K3s only (its endpoints or its external name)": "said"}
 
 
 def test_address_that_a_program_writes_for_its_pod_is_no_change(with_nas):
@@ -364,3 +367,18 @@ def test_address_that_a_program_writes_for_its_pod_is_no_change(with_nas):
 def test_endpoints_that_may_not_be_read_are_not_called_changed(with_nas):
     with_nas.talos.errors["EndpointSlice"] = 403
     assert with_nas.found() == {"EndpointSlice and Service cannot be compared without the roles that `migrate roles` prints": "said"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "change", "field"),
+    [
+        ("NetworkPolicy", "deny", {"ingress": [{}]}, "spec.ingress"),
+        ("PersistentVolumeClaim", "data", {"resources": {"requests": {"storage": "2Gi"}}}, "size"),
+    ],
+)
+def test_changed_field_is_named(home, kind, name, change, field):
+    home.k3s.add(kind, name, spec={})
+    on_talos = home.talos.add(kind, name, spec={})
+    home.move()
+    on_talos["spec"].update(change)
+    assert home.found() == {f"{kind}/shop/{name} was changed on Talos (the clusters differ in {field})": "asked"}

@@ -7,6 +7,7 @@ from portkey_migrate.commands.cli.main import main
 from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.journal import read, seal
 from portkey_migrate.moves import kinds, registry, stored_items
+from portkey_migrate.moves.rollback import written
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
@@ -41,9 +42,11 @@ def check_reading(point, tmp_path, monkeypatch, capsys):
         documents[verb] = json.loads(capsys.readouterr().out)
     entries = read.history(state)
     assert len(documents["history"]["entries"]) == len(entries) > 0
+    moves = [entry for entry in documents["history"]["entries"] if entry["transition"]]
+    assert all(move["answers"] for move in moves if (move["transition"]["leaves"], move["transition"]["reaches"]) == ("planned", "prepared"))
     for entry in entries:
         for record in entry.check_records:
-            assert registry.check_by_id(record.check)
+            assert record.check == written.NAME or registry.check_by_id(record.check)
             assert record.result.verdict
         if entry.move is None:
             continue

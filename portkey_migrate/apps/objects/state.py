@@ -12,7 +12,7 @@ from portkey_migrate.apps.assignment.external import written_destinations
 from portkey_migrate.apps.assignment.objects import CLAIM, Object, labels_of
 from portkey_migrate.apps.assignment.references import needs_of_pods
 from portkey_migrate.apps.local_time.copies import in_local_time
-from portkey_migrate.apps.network.network_policies import applies_to, digest_of_rules, is_other_policy
+from portkey_migrate.apps.network.network_policies import applies_to, digest_of_rules, is_other_policy, rules_of
 from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.arrival import digest_of
 from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
@@ -116,7 +116,16 @@ class AppOnCluster:
         return digest_of(written_destinations(service, slices))
 
     def fields_of(self, key: ObjectKey) -> dict[str, object]:
-        """The values that `state` covers in a workload of the app, by the names that a warning gives them."""
+        """The values that `state` covers in an object, by the names that a warning gives them."""
+        if key in self.own:
+            return self._fields_of_workload(key)
+        found = self.objects(key.kind)[key]
+        if key.kind in SETTINGS:
+            values = {**(found.get("data") or {}), **(found.get("binaryData") or {})}
+            return {f"key {name}": value for name, value in values.items()}
+        return {"size": value_at(found, "spec.resources.requests")} if key.kind == CLAIM else rules_of(found)
+
+    def _fields_of_workload(self, key: ObjectKey) -> dict[str, object]:
         pods = self._pods_as_on_talos(key)
         fields = {name: value for name, value in pods.items() if name not in ("containers", "initContainers")}
         fields["containers"] = [container["name"] for container in containers_of(pods)]

@@ -125,7 +125,8 @@ class RunCommands(Step):
         answer = self._evaluate_with_releases(context, attempted=not change.is_noop)
         if answer.passes:
             return ok("was already done, nothing was run" if change.is_noop else answer.message)
-        return not_yet(f"the commands have ended, but the task is not done yet: {answer.message}").changed(values={RETRY_AFTER: _PAUSE})
+        why = f"the commands have ended, but the task is not done yet: {answer.message}"
+        return not_yet(why, None, "the commands to take effect", **{RETRY_AFTER: _PAUSE}).normal_for(30)
 
     def _filled_in(self, words: Words, context: Context) -> Words:
         """A command with the placeholders replaced that only this step knows."""

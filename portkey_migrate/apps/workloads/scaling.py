@@ -254,7 +254,10 @@ def _starting(context: Context, workload: Ref, progress: str, watch: Ref, **valu
         return block(f"the app cannot start: {cause}", looks, **values)
     if workload.system == "source" and looks and cannot_start(context.pods(workload)):  # there is no further cluster to go back to
         return not_yet(f"{why}. See why: {looks[-1]}", watch, "you to repair the app on K3s", **values).changed(fix=looks)
-    return not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=looks)
+    result = not_yet(f"{progress}{f': {why}' if why else ''}", watch, "Pods to be ready", **values).changed(fix=looks)
+    is_probed = "Readiness probe failed" in why or "Startup probe failed" in why
+    only_starts = is_probed and not any(any(problems_of(pod)) for pod in context.pods(workload))
+    return result.normal_for(60) if only_starts else result
 
 
 def _why_start_fails(context: Context) -> str:

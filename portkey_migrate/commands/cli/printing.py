@@ -80,10 +80,10 @@ def qr_code(draw: Callable[[bool], Sequence[str]]) -> None:
         sys.stdout.flush()
 
 
-def notice(page: Page) -> None:
+def notice(page: Page, *, wide: bool = False) -> None:
     """Prints a message that is not the result, on stderr."""
     LIVE.clear()
-    write_to_stderr(formats.render(page, "table", terminal_of(sys.stderr)))
+    write_to_stderr(formats.render(page, "wide" if wide else "table", terminal_of(sys.stderr)))
 
 
 def question(text: str) -> None:

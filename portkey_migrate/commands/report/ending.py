@@ -36,6 +36,7 @@ class Ending(NamedTuple):
     stays: Sequence[Listed]
     address: str  # the virtual address of K3s that Talos takes over; "": none
     warnings: Sequence[str]
+    losses: Sequence[str] = ()  # what the removals mean to the owner
     ended: datetime | None = None  # None: it has not happened yet
     who: str = ""
 
@@ -51,6 +52,7 @@ class Ending(NamedTuple):
             "machines": list(self.machines),
             "removed": [listed._asdict() for listed in self.removed],
             "stays": [listed._asdict() for listed in self.stays],
+            "losses": list(self.losses),
             "takesOver": self.address,
             "warnings": list(self.warnings),
         }
@@ -58,12 +60,20 @@ class Ending(NamedTuple):
     def blocks(self, *, wide: bool) -> list[Block]:
         is_over = self.ended is not None
         out: list[Block] = self._summary(self.ended) if self.ended is not None else []
-        out += [Line("Removed:" if is_over else "`migrate finish` removes:", strong=True), *_grouped(self.removed), Line()]
-        out += [Line("This stays:", strong=True), *_grouped(self.stays), Line()]
+        losses = [*self.losses]
+        if ending := [*(app.name for app in self.apps if app.has_moved), *self.machines]:
+            losses.insert(0, f"the rollback of {', '.join(ending)}")
+        if losses:
+            out.append(Line("You have given up:" if is_over else "With `migrate finish` you give up:", strong=True))
+            out += [*(Line(loss, indent=2, prefix="- ") for loss in losses), Line()]
+        if wide:
+            out += [Line("Removed:" if is_over else "`migrate finish` removes:", strong=True), *_grouped(self.removed), Line()]
+            out += [Line("This stays:", strong=True), *_grouped(self.stays), Line()]
+        else:
+            out.append(Line(f"It {'has removed' if is_over else 'removes'} the helpers of `migrate`. Your apps keep their data on Talos."))
+            out.append(Line("All that is removed, and all that stays: migrate finish --dry-run -o wide"))
         if self.address:
             out.append(Line(f"Talos {'has taken' if is_over else 'takes'} over {self.address}, the address of K3s' API. Its own address stays."))
-        if ending := [*(app.name for app in self.apps if app.has_moved), *self.machines]:
-            out.append(Line(f"These {'cannot' if is_over else 'can then no longer'} be rolled back: {', '.join(ending)}."))
         return [*out, *(Line(f"Warning: {warning}.") for warning in self.warnings)]
 
     def _summary(self, ended: datetime) -> list[Block]:

@@ -38,6 +38,7 @@ from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.finish.discovery import kept_files, retained_volumes, sent_steps, stores
 from portkey_migrate.moves.finish.leftovers import EMPTY_NAMESPACE, KEPT_FILES
+from portkey_migrate.moves.finish.losses import losses_of
 from portkey_migrate.moves.finish.recipe import DISKS, refs_of
 from portkey_migrate.moves.finish.single_copies import single_copies
 from portkey_migrate.moves.kinds import last_server
@@ -130,7 +131,7 @@ class Finisher:
             for folder in self._folders():
                 shutil.rmtree(folder)
         warnings = (f"Warning: {warning}." for warning in ending.warnings if warning not in already_read)
-        pages = (f"What was removed and what stays: {report}", *self._write_talos_files(), *self._write_rebuild())
+        pages = (f"What was removed, what stays, and what is left for you to do: {report}", *self._write_talos_files(), *self._write_rebuild())
         return Outcome(FINISH_TASK, "done", lines=(_FINISHED, *warnings, *pages, "To check that each app answers: migrate guard"))
 
     def _write_rebuild(self) -> list[str]:
@@ -207,7 +208,7 @@ class Finisher:
         machines = tuple(name for name in self.plan.nodes if self.subjects.recorded_method(self.subjects.find(f"node/{name}")))
         stays = tuple(dict.fromkeys(self._what_stays(changes, context)))
         warnings = (*self._broken(apps), *single_copies(context), *_exposed_files(changes, context))
-        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings)
+        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings, tuple(losses_of(changes)))
 
     def _apps(self) -> list[Subject]:
         """Those that were moved or forgotten."""

@@ -163,8 +163,10 @@ class Session:
         names = {cluster: [app.name for app in served if CLUSTERS[app.serves] == cluster] for cluster in ("K3s", "Talos")}
         lines = (f"{cluster} serves the users of {listed(names[cluster])}." for cluster in names if names[cluster])
         moves_alone = self.plan.entry(id_) is not None and self.plan.strategy_of(id_) == ROLLING
-        again = [f"To move it to Talos: migrate advance {arguments(id_)}"] if outcome.next and moves_alone else []
-        return replace(outcome, lines=(*outcome.lines, *lines, *again))
+        is_at_its_start = outcome.state in ("planned", "k3s")
+        again = [f"To move it to Talos: migrate advance {arguments(id_)}"] if moves_alone and (outcome.next or is_at_its_start) else []
+        # Whether the plan goes on or further back depends on all other subjects, which the status knows.
+        return replace(outcome, lines=(*outcome.lines, *lines, *again), next=outcome.next or "To see what comes next: migrate status")
 
     def adopt(self, id_: str) -> Outcome:
         """Records that the operator has moved an app, and then gives it the fence and the relays of a moved one."""

@@ -39,6 +39,8 @@ Verdict = Literal["ok", "warn", "block", "skip", "unknown", "not-yet"]
 LEFTOVER = "kept"
 #: Beside it: the sentence about it, if that is not the message of the result.
 LEFTOVER_TEXT = "kept_text"
+#: The key in the values of a `not-yet` whose message quotes an error: the seconds for which that error is a normal part of the wait.
+NORMAL_FOR = "normal_for"
 
 
 @dataclass(frozen=True)
@@ -58,6 +60,10 @@ class CheckResult:
     def fix(self) -> str:
         """The fixes as one text, for JSON and the journal."""
         return "\n".join(map(str, self.fixes))
+
+    def normal_for(self, seconds: float) -> CheckResult:
+        """A copy of a `not-yet` for which screens show `waits_for`, and the message only when the wait takes longer."""
+        return replace(self, values={**self.values, NORMAL_FOR: seconds})
 
     def changed(self, fix: Fixes | None = None, **values: Any) -> CheckResult:
         """A copy with other values in some fields."""

@@ -86,7 +86,7 @@ def rows_are_counted(context: Context) -> CheckResult:
     try:
         rows = count_rows(context, "source")
     except (Unreachable, Blocked) as error:
-        return not_yet(_with_reason(error), waits_for="the database to answer", cluster="source")
+        return not_yet(_with_reason(error), waits_for="the database to answer", cluster="source").normal_for(20)
     if not rows:
         return warn("no database that moves has a table, so nothing shows that its data arrives", value=0, rows={}, cluster="source")
     named = context.app.count if context.app is not None else {}
@@ -134,7 +134,7 @@ def _compare_rows(context: Context, side: str) -> CheckResult:
     try:
         now = as_counted(count_rows(context, side, timeout=_COLD_TIMEOUT), before)
     except (Unreachable, Blocked) as error:
-        return not_yet(_with_reason(error), waits_for="the database to answer", cluster=side)
+        return not_yet(_with_reason(error), waits_for="the database to answer", cluster=side).normal_for(20)
     fewer = [table for table, rows in before.items() if now.get(table, -1) < rows]
     named = context.app.count if context.app is not None else {}
     lost = [table for table in fewer if table not in now or table in named]

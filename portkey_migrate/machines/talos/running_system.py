@@ -80,7 +80,7 @@ def while_talos_runs(context: Context, nodes: Iterable[Node], look: Callable[[],
     try:
         result = look()
     except Unreachable as error:
-        result = not_yet(": ".join(filter(None, (error.what, error.why))), watch=MACHINES, waits_for="an answer")
+        result = not_yet(": ".join(filter(None, (error.what, error.why))), watch=MACHINES, waits_for="an answer").normal_for(120)
     if result.verdict != "not-yet":
         context.observations.pop(_Wait.KEY, None)
         return result

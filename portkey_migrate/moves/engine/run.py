@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 from portkey_migrate.core import events
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.events import EventHandler
-from portkey_migrate.core.model.results import PROGRESS, CheckResult
+from portkey_migrate.core.model.results import NORMAL_FOR, PROGRESS, CheckResult
 from portkey_migrate.core.ports import OperatorPrompt
 from portkey_migrate.journal.rows import Row, Transition
 from portkey_migrate.moves.engine.shared_steps import SharedSteps
@@ -76,7 +76,8 @@ class Run:
             if passed - reported_at < REPORT_INTERVAL and reported_reason == result.waits_for:
                 return
             reported_at, reported_reason = passed, result.waits_for
-            self.report_wait(row.name, result.message, passed, result.waits_for, result.values.get(PROGRESS))
+            is_normal = passed < result.values.get(NORMAL_FOR, 0.0)
+            self.report_wait(row.name, result.message, passed, result.waits_for, result.values.get(PROGRESS), is_normal=is_normal)
 
         left = self.hooks.seconds_until_rollback()
         if left is None or left >= timeout:
@@ -86,6 +87,8 @@ class Run:
             return result
         return result.changed(message=f"{result.message}. A longer wait would have left no time for a rollback within your limit (`outage`)")
 
-    def report_wait(self, name: str, why: str, passed: float, waits_for: str, progress: float | None = None) -> None:
+    def report_wait(self, name: str, why: str, passed: float, waits_for: str, progress: float | None = None, *, is_normal: bool = False) -> None:
         event: events.Wait = {"event": "wait", "subject": self.transition.subject, "name": name, "why": why, "for": passed, "waits_for": waits_for}
+        if is_normal:
+            event["normal"] = True
         self.say(event if progress is None else {**event, "progress": progress})

@@ -194,7 +194,7 @@ def apps_answer_at_the_ingress_address(context: Context) -> CheckResult:
     # Weeks can have passed since the moves, so an app may answer otherwise by now.
     found = [difference for reply in context.in_parallel([request.send for request in requests]) for difference in reply]
     if down := [difference.text for difference in found if difference.severity == Severity.DOWN]:
-        return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the address", cluster="target")
+        return not_yet(f"at {address}: {'; '.join(down[:_SHOWN])}", waits_for="the apps to answer at the address", cluster="target").normal_for(15)
     return ok(f"{count(len(requests), 'host and path answers', 'hosts and paths answer')} at {address}", cluster="target")
 
 

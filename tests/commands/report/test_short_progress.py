@@ -188,3 +188,18 @@ def test_times_go_on_between_two_events():
     progress.lines({"event": "row", "subject": APP, "item": stop, "since": None, "down": 14, "budget": 180})
     times.append(20.0)
     assert [" ".join(line.split()) for line in progress.live()] == ["◐ vaultwarden Stop on K3s 20s", "▌ vaultwarden down for 34s (limit 3m)"]
+
+
+def test_wait_quotes_its_error_only_when_it_is_no_longer_normal():
+    late = {"event": "wait", "subject": APP, "name": COPYING.name, "why": "connection refused", "for": 5.0, "waits_for": "an answer"}
+    normal = {**late, "normal": True}
+    terminal = ShortProgress(UTC)
+    terminal.lines({"event": "row", "subject": APP, "item": COPYING, "direction": "forward"})
+    terminal.lines(normal)
+    assert terminal.live()[-1] == "    waiting for an answer"
+    terminal.lines(late)
+    assert terminal.live()[-1] == "    connection refused"
+    pipe = Progress(UTC)
+    assert pipe.lines(normal)[-1].endswith("waiting for an answer")
+    assert pipe.lines(normal) == []
+    assert pipe.lines(late)[-1].endswith("waiting for an answer: connection refused")

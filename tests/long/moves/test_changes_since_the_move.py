@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 from contextlib import contextmanager
 
 import pytest
@@ -130,9 +131,9 @@ def test_settings_go_back_through_kills_and_again_after_a_second_move(tmp_path):
 def test_earlier_data_keeps_its_settings_and_their_deletion_on_talos_is_named(tmp_path):
     with moved(tmp_path, "notes", "add_settings") as move:
         move.happen("change_settings second")
-        assert "Secret/notes/own was changed on Talos. It does not go back" in move.run("rollback", "--without-copy")
+        assert re.search(r"Secret/notes/own was changed on Talos \([^)]+\)\. It does not go back", move.run("rollback", "--without-copy"))
         assert move.on_k3s() == [["own", data] for data in FIRST]
-        assert "Secret/notes/own was changed on Talos. Save it first" in move.without_the_name("--to", "planned", code=DECLINED)
+        assert re.search(r"Secret/notes/own was changed on Talos \([^)]+\)\. Save it first", move.without_the_name("--to", "planned", code=DECLINED))
         move.run("rollback", "--to", "planned")
 
 

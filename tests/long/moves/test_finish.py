@@ -54,7 +54,7 @@ def test_finish_is_refused_until_all_apps_are_committed_and_continues_after_kill
         assert {"K3s", "Talos"} <= {listed["place"] for listed in json.loads(preview.out)["removed"]}
         assert {"place": "K3s", "what": "stopped app, without a fence", "name": "alpha"} in json.loads(preview.out)["stays"]
         unconfirmed = operator.run_command("finish", "-y", "--confirm", "other")
-        assert (unconfirmed.code != 0, "can then no longer be rolled back: alpha, beta" in said(unconfirmed)) == (True, True), unconfirmed
+        assert (unconfirmed.code != 0, "the rollback of alpha, beta" in said(unconfirmed)) == (True, True), unconfirmed
         assert (operator.lab.ask("ledger", ours=True), FINISH_TASK in operator.states()) == (changes, False)
         assert temporary(operator)
 

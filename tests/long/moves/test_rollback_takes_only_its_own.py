@@ -150,7 +150,7 @@ def test_rollback_keeps_and_reports_objects_of_others(tmp_path: Path, disturbanc
     result, document = run(tmp_path, disturbance)
     assert cluster_audit.deleted_objects_of_others(result.world) == []
     assert (document["exit"], document["state"], document["error"]) == (0, "planned", None)
-    _first, *lines, last = document["lines"]
+    _first, *lines, last, _advance, _status = document["lines"]
     assert last == f"K3s serves the users of {APP}."
     assert [line.startswith(name) for line, name in zip(lines, kept_objects, strict=True)] == [True] * len(kept_objects), lines
     deleted = result.world.store.get("target", "Namespace", "", APP) is None
@@ -160,7 +160,8 @@ def test_rollback_keeps_and_reports_objects_of_others(tmp_path: Path, disturbanc
 def test_empty_namespace_is_deleted_although_some_kinds_cannot_be_read(tmp_path: Path) -> None:
     """The quota that closes the namespace counts their objects."""
     result, document = run(tmp_path, restrict_role, "speedtest")
-    assert (document["exit"], document["lines"]) == (0, ["app/speedtest is planned", "K3s serves the users of speedtest."])
+    assert (document["exit"], document["lines"][:2]) == (0, ["app/speedtest is planned", "K3s serves the users of speedtest."])
+    assert [line.partition(": ")[2] for line in document["lines"][2:]] == ["migrate advance app speedtest", "migrate status"]
     assert result.world.store.get("target", "Namespace", "", "speedtest") is None
 
 

@@ -155,7 +155,7 @@ def test_rollback_ends_with_where_users_are_served_and_what_is_still_down(operat
     lines = operator.run_command("rollback", "app", "notes", "-y").out.splitlines()
     assert lines[:2] == ["app/notes is prepared", "K3s serves the users of notes."]
     assert lines[-1].startswith("app/vaultwarden has been down since")
-    assert operator.run_command("rollback", "all", "-y").out.splitlines()[-1] == "K3s serves the users of vaultwarden and notes."
+    assert operator.run_command("rollback", "all", "-y").out.splitlines()[-2] == "K3s serves the users of vaultwarden and notes."
 
 
 def test_error_names_each_app_that_has_failed_with_its_downtime(operator):

@@ -31,6 +31,7 @@ class Progress:
         self._tz, self._wide = tz, wide
         self._subject = ""
         self._waiting: set[str] = set()  # waits that have a line
+        self._waiting_normally: set[str] = set()  # those whose line has left out an error
         self._passed: list[tuple[str, str]] = []  # subject and check; they share one line, so that a failed one stands out
         self._stand_ins = 0  # steps that have no line yet; a home has several for each Service
         self._resumed: dict[str, int] = {}  # step without a result from the last run → its attempts then
@@ -110,6 +111,7 @@ class Progress:
     def _on_step(self, event: events.Result) -> list[str]:
         verdict, name, why, attempt = event["verdict"], event["name"], event["why"], event.get("attempt", 0)
         self._waiting.discard(name)
+        self._waiting_normally.discard(name)
         again, word = f"   attempt {attempt}" if attempt > 1 else "", "" if verdict == "ok" else f"{verdict}: "
         line = f"  {_SYMBOLS[verdict]} {name:<42} {duration(float(event['took'])):>7}{again}" + (f"   {word}{why}" if why or word else "")
         return [line + self._after_resume(name, attempt) + _down(event)]
@@ -124,10 +126,12 @@ class Progress:
         return "   already applied, not repeated" if attempt == before else "   was not applied, applied now"
 
     def _on_wait(self, event: events.Wait) -> list[str]:
+        """A wait gets a second line when it is no longer normal."""
         name = str(event.get("name", ""))
-        if name in self._waiting or float(event.get("for") or 0.0) < FIRST_WAIT:
+        shown_already = self._waiting_normally if event.get("normal") else self._waiting
+        if name in shown_already or float(event.get("for") or 0.0) < FIRST_WAIT:
             return []
-        self._waiting.add(name)
+        shown_already.add(name)
         return [_wait(event)]
 
     def _on_resumed(self, event: events.Resumed) -> list[str]:
@@ -197,8 +201,10 @@ def _passed(checks: Sequence[tuple[str, str]], *, with_names: bool) -> str:
 
 def _wait(event: events.Wait) -> str:
     reason = f"waiting for {event['waits_for']}" if event.get("waits_for") else "waiting"
+    if not event.get("normal"):
+        reason += f": {event.get('why') or 'no reply yet'}"
     seconds = duration(int(float(event.get("for") or 0.0)))
-    return f"  ◐ {event.get('name', '')!s:<42} {seconds:>7}   {reason}: {event.get('why') or 'no reply yet'}{_down(event)}"
+    return f"  ◐ {event.get('name', '')!s:<42} {seconds:>7}   {reason}{_down(event)}"
 
 
 def _down(event: Event) -> str:

@@ -214,7 +214,8 @@ class ShortProgress:
         share = wait.get("progress")
         lines = [line if share is None else f"{line}  {_bar(share, self._width - cell_len(line) - len('  100% '))}"]
         if share is not None or (wait and waited >= FIRST_WAIT):
-            lines.append(f"    {wait.get('why') or 'no reply yet'}")
+            reason = f"waiting for {wait['waits_for']}" if wait.get("normal") else wait.get("why")
+            lines.append(f"    {reason or 'no reply yet'}")
         return [*lines, *([f"▌ {subject.name}  down for {words.outage(down + silent, subject.limit)}"] if down is not None else [])]
 
 

@@ -10,6 +10,7 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Line, Table
 from portkey_migrate.core.text import count, duration
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.rows import CheckRecord
 
 _SYMBOLS = {"done": "✔", "rolled-back": "✖", "blocked": "✖", "parked": "✖", None: "◐"}
 _OUTCOMES = {"done": "done", "rolled-back": "rolled back", "blocked": "blocked", "parked": "stopped", None: "not finished"}
@@ -56,6 +57,8 @@ class History(NamedTuple):
                 continue
             rows.append(self._transition(one.move.transition, latest))
             rows += [("", "", "", "", text) for text in self._waits(one)]
+            if self.subject and wide:
+                rows += [self._check(record, latest) for record in one.check_records]
             if self.subject or wide:
                 rows += [self._row(row, latest) for row in one.move.rows if row.attempt or row.done_at]
         head: list[Block] = [Line(sentence) for sentence in (words.world(self.world), words.untrusted(self.untrusted)) if sentence]
@@ -77,6 +80,11 @@ class History(NamedTuple):
         result = "; ".join(f"{record.check}: {record.result.message}" for record in failed) or passed
         text = f"checks before a move: {result}"
         return ("✖" if failed else "✔", "", words.clock(one.at, latest, self.tz), "-", text if self.subject else f"{one.subject} {text}")
+
+    def _check(self, record: CheckRecord, latest: datetime) -> tuple[str, ...]:
+        """An entry check of a move."""
+        text = ": ".join(filter(None, (f"{record.check} ({record.result.verdict})", record.result.message)))
+        return ("", "", words.clock(record.at, latest, self.tz), "-", text)
 
     def _transition(self, one: Any, latest: datetime) -> tuple[str, ...]:
         way = f"{one.leaves} -> {one.reaches}" + (" (rollback)" if one.direction == "back" else "")

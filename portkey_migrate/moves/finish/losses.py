@@ -1,0 +1,25 @@
+"""Says in the owner's terms what `migrate finish` takes away. Relays, fences and other helpers are no loss."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from portkey_migrate.core.model import Ref
+from portkey_migrate.core.text import count
+from portkey_migrate.data.copy.store import CLAIM
+from portkey_migrate.data.volumes.retention import RestorePolicy
+from portkey_migrate.moves.finish.leftovers import KEPT_FILES
+from portkey_migrate.moves.finish.recipe import DISKS
+
+
+def losses_of(removed: Sequence[Ref]) -> Iterator[str]:
+    """Each loss completes the sentence "You give up"."""
+    if machines := dict.fromkeys(ref.namespace for ref in removed if ref.kind in DISKS):
+        yield f"the K3s disk of {', '.join(machines)}, with all that is on it"
+    for system, subject in (("proxmox", "VMs in Proxmox"), ("ceph", "volumes in Ceph")):
+        if snapshots := sum(ref.system == system and ref.kind == "Snapshot" for ref in removed):
+            yield f"{count(snapshots, 'snapshot')} that `migrate` took of {subject}"
+    if any(ref.kind in (KEPT_FILES, CLAIM) for ref in removed):
+        yield "the files that were kept when a copy replaced them"
+    if volumes := sum(ref.kind == RestorePolicy.kind for ref in removed):
+        yield f"the policy Retain of {count(volumes, 'volume')}: without it, deleting a claim deletes its data"

@@ -1,0 +1,48 @@
+"""The screen of `migrate finish` begins with what the owner loses."""
+
+import pytest
+
+from portkey_migrate.commands.report.drawing import formats
+from portkey_migrate.commands.report.drawing.terminal import Terminal
+from portkey_migrate.commands.report.ending import AppAtTheEnd, Ending, Listed
+from portkey_migrate.core.model import Ref
+from portkey_migrate.data.volumes.retention import RestorePolicy
+from portkey_migrate.moves.finish.losses import losses_of
+from portkey_migrate.moves.finish.recipe import DISKS
+
+REMOVED = (
+    Ref("target", "Service", "notes", "pm-to-notes"),
+    Ref("target", RestorePolicy.kind, "", "pvc-1"),
+    Ref("proxmox", "Snapshot", "106", "pm-1"),
+    *(Ref("proxmox", kind, "attic", "disk-0") for kind in DISKS),
+)
+ENDING = Ending(
+    plan="home",
+    apps=[AppAtTheEnd("notes", "committed", "copy", 9.0, has_moved=True)],
+    machines=["attic"],
+    removed=[Listed("Talos", ref.kind, ref.name) for ref in REMOVED],
+    stays=[Listed("K3s", "old volume", "pvc-0")],
+    address="",
+    warnings=["No backup was found"],
+    losses=[*losses_of(REMOVED)],
+)
+
+
+def test_screen_has_the_losses_and_the_warnings():
+    assert formats.render(ENDING, "table", Terminal()).splitlines() == [
+        "With `migrate finish` you give up:",
+        "- the rollback of notes, attic",
+        "- the K3s disk of attic, with all that is on it",
+        "- 1 snapshot that `migrate` took of VMs in Proxmox",
+        "- the policy Retain of 1 volume: without it, deleting a claim deletes its data",
+        "",
+        "It removes the helpers of `migrate`. Your apps keep their data on Talos.",
+        "All that is removed, and all that stays: migrate finish --dry-run -o wide",
+        "Warning: No backup was found.",
+    ]
+
+
+@pytest.mark.parametrize("output", ["wide", "markdown", "json"])
+def test_other_outputs_also_have_each_object(output):
+    text = formats.render(ENDING, output, Terminal())
+    assert all(part in text for part in ("the K3s disk of attic", "pm-to-notes", "pvc-0"))

@@ -59,7 +59,8 @@ def expect(case, *on_talos):
     for caller, called, address in CALLS:
         wanted = {"node": nodes[caller], "called": nodes[called]}
         wait_for(f"{wanted} from {address}", lambda caller=caller, address=address, wanted=wanted: call(caller, address).content == wanted)
-    assert "timed out" in call("desk", "http://safe.safe/", patience=1).content["error"]
+    refusal = "timed out" if "desk" in on_talos else "refused"
+    assert refusal in call("desk", "http://safe.safe/", patience=1).content["error"]
 
 
 def objects_of_migrate(cluster):

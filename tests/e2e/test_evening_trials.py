@@ -12,7 +12,7 @@ from tests.e2e.judge.users import ask
 from tests.e2e.site import hardware
 from tests.e2e.site.cluster import K3S
 from tests.e2e.site.network import COMPUTER, run
-from tests.e2e.site.policies import RulesOfK3s
+from tests.e2e.site.policies import Enforcer
 from tests.e2e.site.waiting import wait_for
 from tests.e2e.test_broken_apps import shift_schema_version
 
@@ -106,7 +106,7 @@ def test_apps_are_tried_beside_their_live_originals(home, machine, small_disk):
         home.use_printed_roles()
 
         assert "K3s does not enforce the NetworkPolicy" in home.do("try app diary --copy-up-to 0", status=3)
-        stack.callback(RulesOfK3s.enforce(home.source).stop)
+        stack.callback(Enforcer(home.source).stop)
         assert_that_the_kept_trial_has_only_a_copy(home)
         assert_that_a_broken_app_stops_the_evening(home)
         assert_that_no_trial_fills_the_disk(home, small_disk)

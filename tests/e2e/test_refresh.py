@@ -86,7 +86,7 @@ def check_policies_follow_their_owner(case):
     assert "NetworkPolicy pair/pair on K3s is not as on Talos" in said(case, "guard", status=9)
     case.migrate("refresh -y")
     case.migrate("guard")
-    wait_for("the refusal of desk", lambda: "timed out" in str(call("desk", "http://pair.pair/", patience=3).content))
+    wait_for("the refusal of desk", lambda: "refused" in str(call("desk", "http://pair.pair/", patience=3).content))
     assert case.target.get(POLICIES.format("safe", ""))["items"] == []
     assert call("pair", "http://safe.safe/").status == 200
 

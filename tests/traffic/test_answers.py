@@ -19,7 +19,7 @@ from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.systems.local.http_get import fetch
 from portkey_migrate.traffic.addresses import ingress_address
 from portkey_migrate.traffic.answers import asking
-from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare, differences_since_the_move
+from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare, differences_since_the_move, hosts_answer_before_the_move
 from portkey_migrate.traffic.answers.record import Comparison
 from tests.support.speedtest import HOST, make_object, node, pod
 from tests.traffic.home_on_loopback import ADDRESSES, LOGIN, NO_ROUTE, Home, redirect, tls
@@ -27,6 +27,7 @@ from tests.traffic.home_on_loopback import ADDRESSES, LOGIN, NO_ROUTE, Home, red
 OK, BAD_GATEWAY, FORBIDDEN = (200, {}, b"hello"), (502, {}, b""), (403, {}, b"")
 FORWARD = ("target-ingress-answers", "app-answers-on-target", "app-answers-publicly")
 REFUSED = "error trying to reach service: dial tcp 10.0.0.9:8080: connect: connection refused"
+IN_TUNNEL = "error trying to reach service: proxy error from 127.0.0.1:6443 while dialing 10.42.1.9:8080, code 502: 502 Bad Gateway"
 
 
 @pytest.fixture
@@ -205,6 +206,37 @@ def test_policy_that_drops_the_request_of_the_api_server_is_a_warning(home, has_
     if has_policy:
         home.clusters.target.put(make_object("NetworkPolicy", "only-traefik"))
     assert home.check("target-ingress-answers").verdict == verdict
+
+
+@pytest.mark.parametrize("error", [REFUSED, IN_TUNNEL])
+@pytest.mark.parametrize(
+    ("policy", "runs_on", "verdict"),
+    [
+        ({}, "agent", "warn"),
+        ({}, "server", "not-yet"),
+        ({"policyTypes": ["Egress"]}, "agent", "not-yet"),
+        ({"podSelector": {"matchLabels": {"app": "other"}}}, "agent", "not-yet"),
+    ],
+)
+def test_refusal_is_excused_only_if_a_policy_of_k3s_can_cause_it(home, error, policy, runs_on, verdict):
+    home.record()
+    server = node("server")
+    server["metadata"]["labels"] = {"node-role.kubernetes.io/control-plane": "true"}
+    restarted = pod("speedtest-1")
+    restarted["spec"]["nodeName"] = runs_on
+    for changed in (server, restarted, make_object("NetworkPolicy", "only-traefik", spec=policy)):
+        home.clusters.source.put(changed)
+    pod_fails(home.clusters.source, error)
+    assert home.check("source-answers").verdict == verdict
+
+
+@pytest.mark.parametrize(("edition", "verdict"), [(2, "warn"), (3, "block")])
+def test_dead_app_behind_a_login_is_noticed_through_the_tunnel_of_k3s(home, edition, verdict):
+    home.both(reply=LOGIN)
+    pod_fails(home.clusters.source, IN_TUNNEL)
+    context = home.context()
+    plan = replace(context.plan, edition=edition, accepted_losses=())
+    assert hosts_answer_before_the_move.run(replace(context, plan=plan)).verdict == verdict
 
 
 def test_pod_is_expected_to_answer_as_it_did(home):

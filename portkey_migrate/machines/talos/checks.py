@@ -263,7 +263,7 @@ def _with_waiting_services(context: Context, result: CheckResult) -> CheckResult
         result = result.changed(
             fix=f"the VM needs the agent's port: add siderolabs/{GUEST_AGENT} to {SCHEMATIC}, roll {name} back and convert it again"
         )
-    return result.changed(message="; ".join([result.message, *(f"{service}: {event}" for service, event in waiting.items())]))
+    return result.changed(message="; ".join([result.message, *(f"{service}: {event}" for service, event in waiting.items())])).normal_for(120)
 
 
 # ---- the bootstrap ----

@@ -159,6 +159,15 @@ class PodAnswer(NamedTuple):
         return self.is_unanswered or (not self.status and any(words in self.error.lower() for words in ("timed out", "timeout")))
 
     @property
+    def failed_in_tunnel(self) -> bool:
+        """K3s connects through a tunnel, which does not say why a connection has failed (facts/k3s#network-policies)."""
+        return "proxy error from" in self.error and "502 Bad Gateway" in self.error
+
+    @property
+    def is_refused(self) -> bool:
+        return self.failed_in_tunnel or "connection refused" in self.error
+
+    @property
     def text(self) -> str:
         return str(self.status) if self.status else f"no answer ({self.error})"
 

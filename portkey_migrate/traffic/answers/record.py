@@ -11,6 +11,9 @@ from http import HTTPStatus
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.network.network_policies import applies_to, restricts_callers
+from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix, LookAtPod
@@ -98,14 +101,14 @@ def differences(context: Context, place: Place, side: str, before: Answer | None
 
 
 def difference_of_service(
-    context: Context, place: Place, side: str, before: Answer | None, now: PodAnswer, *, has_policies: bool
+    context: Context, place: Place, side: str, before: Answer | None, now: PodAnswer, *, may_be_kept_out: bool
 ) -> Difference | None:
-    """`has_policies`: the namespace has NetworkPolicies, which can drop the requests of the API server."""
+    """`may_be_kept_out`: a NetworkPolicy can be why the API server has got no answer."""
     status = before.service_status if before is not None else 0
     if now.status == status if status else HTTPStatus.OK <= now.status < HTTPStatus.MULTIPLE_CHOICES:
         return None
     what = f"Service {place.host.service if place.host is not None else ''} on {CLUSTERS[side]}, behind {place.label}"
-    if now.timed_out and has_policies:
+    if may_be_kept_out:
         remedy = "a NetworkPolicy seems to keep out the API server. Log in yourself to see whether the app works"
         return Difference(Severity.NOTICE, what, str(status or "2xx"), now.text, remedy)
     works = bool(status) and 0 < now.status < HTTPStatus.INTERNAL_SERVER_ERROR
@@ -284,6 +287,23 @@ def has_policies(context: Context, side: Side, namespace: str) -> bool:
     return bool(context.list(side, "NetworkPolicy", namespace))
 
 
+def _may_be_kept_out(context: Context, side: Side, pod: Pod, answer: PodAnswer) -> bool:
+    """Whether a NetworkPolicy can explain a failed request. Most plugins drop it, and K3s rejects it (facts/k3s#network-policies).
+
+    An app that does not listen yet refuses it too, and has to be waited for. So a refusal is excused only where K3s can have caused it.
+    """
+    namespace, _ = _name(pod)
+    if answer.timed_out:
+        return has_policies(context, side, namespace)
+    if side != "source" or not answer.is_refused:
+        return False
+    policies = context.list(side, "NetworkPolicy", namespace)
+    if not any(restricts_callers(policy) and applies_to(policy, labels_of(pod)) for policy in policies):
+        return False
+    servers = {node["metadata"]["name"] for node in context.list(side, "Node") if is_server(node)}
+    return servers != {value_at(pod, "spec.nodeName")}  # a Pod always admits its own node
+
+
 def _name(pod: Pod) -> tuple[str, str]:
     return str(value_at(pod, "metadata.namespace") or ""), pod["metadata"]["name"]
 
@@ -408,13 +428,13 @@ class Comparison:
                 pod = pod_to_ask(self.context, self.inventory, place, side, own=own)
                 ask = pod_request(self.context, place, side, pod) if pod is not None else partial(PodAnswer, 0, "it has no ready Pod")
                 label = f"Service {place.backend[0].name}" if place.backend is not None else place.label
-                requests.append(Request(f"{side} Service of {place.key}", label, partial(self._compare_service, place, side, ask)))
+                requests.append(Request(f"{side} Service of {place.key}", label, partial(self._compare_service, place, side, pod, ask)))
         return requests
 
-    def _compare_service(self, place: Place, side: Side, ask: Callable[[], PodAnswer]) -> list[Difference]:
+    def _compare_service(self, place: Place, side: Side, pod: Pod | None, ask: Callable[[], PodAnswer]) -> list[Difference]:
         now = ask()
-        may_be_dropped = now.timed_out and place.backend is not None and has_policies(self.context, side, place.backend[0].namespace)
-        difference = difference_of_service(self.context, place, side, self.before(place), now, has_policies=may_be_dropped)
+        may_be_kept_out = pod is not None and _may_be_kept_out(self.context, side, pod, now)
+        difference = difference_of_service(self.context, place, side, self.before(place), now, may_be_kept_out=may_be_kept_out)
         return [] if difference is None else [difference]
 
     def waited(self, name: str) -> float:

@@ -1,12 +1,15 @@
 """Enforces the NetworkPolicies of a cluster with iptables on its node, in place of a network plugin.
 
 The rules see a connection after kube-proxy has chosen its Pod, and before its origin is replaced by the node's address. The node itself reaches
-all its Pods, as Kubernetes demands. Refused packets are dropped, so a Pod that is newer than the rules only has to send its first packet again.
+all its Pods, as Kubernetes demands. K3s rejects what a policy forbids, and Talos drops it.
+
+The rules follow more slowly than a real controller. So both drop what a Pod refuses from a Pod that is newer than the rules, which sends it again.
 """
 
 import ipaddress
 from contextlib import ExitStack, contextmanager
 
+from tests.e2e.site.cluster import K3S
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import Repeated
 
@@ -40,6 +43,8 @@ def _networks(block):
 
 class Rules:
     """The rules of iptables for the objects of one moment."""
+
+    refusal = "DROP"
 
     def __init__(self, policies, pods, namespaces):
         self.policies = policies
@@ -81,7 +86,7 @@ class Rules:
                 source, destination = (other, address) if is_ingress else (address, other)
                 yield from (f"-A {direction} -s {source} -d {destination} {match} -j RETURN" for match in self._port_matches(rule, destination))
         yield f"-A {direction} -s {address} -d {address} -j RETURN"
-        yield f"-A {direction} {'-d' if is_ingress else '-s'} {address} -j {'DROP' if specs else 'RETURN'}"
+        yield f"-A {direction} {'-d' if is_ingress else '-s'} {address} -j {self.refusal if specs else 'RETURN'}"
 
     def text(self, pod_network):
         """The table `mangle`, which comes before the rules with which kube-proxy accepts its own traffic. Unknown Pods admit nobody."""
@@ -92,28 +97,29 @@ class Rules:
 
 
 class RulesOfK3s(Rules):
-    """As the controller of K3s, they also keep a Pod from its own node, and reject what it may not send. They stay until the machine is removed."""
+    """As the controller of K3s, they reject in both directions, and also keep a Pod from its own node."""
+
+    refusal = "Refused"
 
     def text(self, pod_network):
         lines = super().text(pod_network).splitlines()[:-1]
-        lines = [line.replace("-j DROP", "-j Refused") if line.startswith("-A Egress") else line for line in lines]
         lines.insert(1, ":Refused -")
-        lines += [f"-A Refused -j MARK --set-mark {REFUSED}", "-A Refused -j ACCEPT", "-F INPUT", "-A INPUT -m conntrack --ctstate NEW -j Egress"]
-        return "\n".join([*lines, "COMMIT", ""])
-
-    @classmethod
-    def enforce(cls, cluster):
-        for chain in ("INPUT", "FORWARD"):  # only the table `filter` can reject
-            run(*cluster.machine.enter, "iptables", "-I", chain, "-m", "mark", "--mark", REFUSED, "-j", "REJECT")
-        return Enforcer(cluster, cls)
+        senders = [f"! -s {pod_network}", *(f"-s {address}" for address in self.pods)]
+        lines += [f"-A Refused {sender} -j MARK --set-mark {REFUSED}" for sender in senders]
+        lines += [f"-A Refused -m mark --mark {REFUSED} -j ACCEPT", "-A Refused -j DROP"]
+        return "\n".join([*lines, "-F INPUT", "-A INPUT -m conntrack --ctstate NEW -j Egress", "COMMIT", ""])
 
 
 class Enforcer:
-    """Keeps the rules of a cluster's node current, until `stop`."""
+    """Keeps the rules of a node current, until `stop`. Without `machine`, that is the cluster's server."""
 
-    def __init__(self, cluster, rules=Rules):
-        self._cluster, self._text = cluster, None
-        self._rules = rules
+    def __init__(self, cluster, machine=None):
+        self._cluster = cluster
+        self._machine = machine or cluster.machine
+        self._text = None
+        self._rules = RulesOfK3s if cluster.distribution == K3S else Rules
+        for chain in ("INPUT", "FORWARD"):  # only the table `filter` can reject. After `stop`, no packet has the mark
+            run(*self._machine.enter, "iptables", "-I", chain, "-m", "mark", "--mark", REFUSED, "-j", "REJECT")
         self._watcher = Repeated(self._update, 0.4)
 
     def _update(self):
@@ -126,13 +132,13 @@ class Enforcer:
     def _replace_chains(self, text):
         """Leaves the other chains of the table alone, since kube-proxy writes all its rules again when it misses its own."""
         try:
-            run(*self._cluster.machine.enter, "iptables-restore", "--noflush", input=text)
+            run(*self._machine.enter, "iptables-restore", "--noflush", input=text)
         except ChildProcessError as error:  # `Repeated` would take it for a server that does not answer
             raise AssertionError(error) from error
 
     def stop(self):
         self._watcher.stop()
-        self._replace_chains("*mangle\n:Ingress -\n:Egress -\n-F FORWARD\nCOMMIT\n")
+        self._replace_chains("*mangle\n:Ingress -\n:Egress -\n-F FORWARD\n-F INPUT\nCOMMIT\n")
 
 
 @contextmanager

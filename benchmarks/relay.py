@@ -91,7 +91,7 @@ def start_haproxy(etc: Path, at_end: Sequence[str], command: Sequence[str], conf
     folder = etc / Path(haproxy.FOLDER).relative_to("/etc")
     folder.mkdir(parents=True)
     (etc / "resolv.conf").write_text(f"nameserver {APP}\n")
-    for name, text in {haproxy.CONFIGURATION: configuration, **haproxy.relay_scripts()}.items():
+    for name, text in {haproxy.CONFIGURATION: configuration, **haproxy.scripts_of(configuration)}.items():
         (folder / name).write_text(text)
     for name, content in secret.items():
         (folder / name).write_bytes(base64.b64decode(content))

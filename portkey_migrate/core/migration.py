@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 
 from portkey_migrate.core.errors import Blocked
@@ -70,6 +71,10 @@ class Migration(ABC):
     def target_has_writes(self) -> bool:
         """Whether a rollback has left writes on the volumes of Talos that K3s lacks."""
         return False
+
+    def start_of_downtime(self) -> datetime | None:
+        """When its latest downtime began. None: it has had none."""
+        return None
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
         """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""

@@ -76,7 +76,7 @@ from portkey_migrate.traffic.answers import trusted_proxies
 from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik
 from portkey_migrate.traffic.earlier_releases import checks as earlier_releases_checks
 from portkey_migrate.traffic.refresh import steps as refresh_steps
-from portkey_migrate.traffic.relays import beside_apps, entrance, ingress_switch, open_connections, policies, selections
+from portkey_migrate.traffic.relays import beside_apps, entrance, ingress_switch, open_connections, policies, selections, waiting
 from portkey_migrate.traffic.relays import checks as relays_checks
 from portkey_migrate.traffic.relays import steps as relays_steps
 from portkey_migrate.traffic.stand_ins import checks as stand_ins_checks
@@ -92,7 +92,7 @@ MODULES = (
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
-    selections, ingress_switch, open_connections, trusted_proxies, policies_on_talos,
+    selections, waiting, ingress_switch, open_connections, trusted_proxies, policies_on_talos,
     udp_steps, sharing, name_servers, own_connection, kept, home_dns,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,

@@ -34,6 +34,7 @@ from portkey_migrate.traffic.relays.steps import (
     Settle,
     StandByRelay,
 )
+from portkey_migrate.traffic.relays.waiting import CountConnections
 from portkey_migrate.traffic.udp import steps as udp
 
 #: Seconds after which kube-proxy and an ingress controller have followed a change. Traefik can take 2 s, and ingress-nginx 4.3 s (docs/facts).
@@ -135,7 +136,7 @@ class Traffic:
     def after_downtime(self, side: Side) -> list[Item]:
         """When nobody uses the relays any more that have left the Services on `side`, where the app runs."""
         relays = self.inventory.relays
-        items = _pause("source", "end-lead-back", relays, self._settle(side, self._holding))
+        items: list[Item] = [CountConnections("source", relay, self._settle(side, self._holding), "end-lead-back", side) for relay in relays[:1]]
         items += [EndLeadBack(OTHER_SIDE[side], relay) for relay in relays]
         if relays and self.inventory.hosts:  # the way back has hidden an ingress controller that still sends users to the relay
             check = Check("source-answers-publicly" if side == "source" else "app-answers-publicly")

@@ -154,7 +154,7 @@ def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     assert "out of date" not in case.migrate("guard")
     output = case.migrate("rollback app dnsmasq", answer=agree)
     assert "resolve no name in the downtime" in output
-    assert "only waited" not in output
+    assert " given up" not in output
     spec = service(case.source, services[1])["spec"]
     assert spec["ports"] == own_ports
     assert spec["externalTrafficPolicy"] == "Local"

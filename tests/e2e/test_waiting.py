@@ -40,9 +40,9 @@ def _patient_users(monkeypatch):
 class Reader:
     """Like a user, for an attempt that writes nothing."""
 
-    def __init__(self, attempt):
+    def __init__(self, attempt, rate=RATE):
         self.answers, self._threads = [], ThreadPoolExecutor(RATE * PATIENCE)
-        self._sender = Repeated(lambda: self._threads.submit(lambda: self.answers.append(attempt())), 1 / RATE)
+        self._sender = Repeated(lambda: self._threads.submit(lambda: self.answers.append(attempt())), 1 / rate)
 
     def faulty_writes(self):
         return []
@@ -103,8 +103,8 @@ def faults(case, app, clients, moving=move):
                 stack.callback(user.stop)
             output = action(case, app)
         downtimes = case.downtimes()
-        if "That is within connection-wait" not in output and "That is over connection-wait" not in output:
-            yield f"{action.__name__} of {app} does not compare the downtime with connection-wait"
+        if " given up" not in output:
+            yield f"{action.__name__} of {app} has not counted the connections"
         for name, user in users.items():
             who, longest = f"{action.__name__} of {app}, {name}", max(answer.ended - answer.sent for answer in user.answers)
             failed = [answer for answer in user.answers if answer.status != 200]

@@ -68,7 +68,8 @@ def _after_rollback(error: RolledBack, failed: FailedMove, tz: tzinfo | None) ->
 def ended_downtime(transitions: Sequence[Any], rollback: Any, limit: float, wait: float = 0.0) -> str:
     """` It was down for 31s (limit 3m).`; "" if the move has failed before its downtime. That of an earlier move does not count."""
     seconds = sum(outage.seconds() for outage in outages.outages(transitions) if outage.until is not None and outage.until >= rollback.begun)
-    return f" It was down for {words.outage(seconds, limit)}.{f' {words.waited(seconds, wait)}.' if wait else ''}" if seconds else ""
+    sentences = [f"It was down for {words.outage(seconds, limit)}", *words.over_the_wait(seconds, wait)] if seconds else []
+    return "".join(f" {sentence}." for sentence in sentences)
 
 
 def _while_down(failed: FailedMove, why: str, tz: tzinfo | None) -> FailureSummary | None:

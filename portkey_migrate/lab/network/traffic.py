@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from portkey_migrate.lab.app_facts import part_of
 from portkey_migrate.lab.controllers.ingress import IngressController, Location
-from portkey_migrate.lab.network.connections import INGRESS_PORTS, connect, listener_behind, needed_listeners
+from portkey_migrate.lab.network.connections import ENTRANCE, INGRESS_PORTS, Listener, connect, listener_behind, needed_listeners
 from portkey_migrate.lab.programs.containers import Containers
 
 if TYPE_CHECKING:
@@ -135,10 +135,14 @@ def pod_answers(world: Simulation, cluster: str, namespace: str, name: str, port
     A Pod answers from the time it is ready until its process has ended, even while it is Terminating (facts/kubernetes#terminating-pods).
     """
     asked = world.store.get(cluster, "Pod", namespace, name)
+    if namespace == ENTRANCE and path.startswith("/waits/"):
+        return 200, {"content-type": "application/json"}, b'{"held": 0, "gap": "the lab has no HAProxy"}'
     found = None if asked is None else listener_behind(world, cluster, asked, port)
-    if found is None:
-        return None
-    cluster, pod, port = found
+    return None if found is None else _app_answers(world, found, namespace, path)
+
+
+def _app_answers(world: Simulation, listener: Listener, namespace: str, path: str) -> tuple[int, dict[str, str], bytes] | None:
+    cluster, pod, port = listener
     ports = (one for container in pod["spec"]["containers"] for one in container.get("ports", ()))
     if any(one.get("containerPort") == port and one.get("name") in _NOT_HTTP for one in ports):
         return None

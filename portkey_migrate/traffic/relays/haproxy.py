@@ -27,7 +27,10 @@ WAITING_FOR_ONE, WAITING_FOR_ALL = 500, 2000
 _ATTEMPTS_A_SECOND = 5
 #: Connections a minute to one port of a relay, above which clients may reuse theirs. Each new one costs a TLS handshake.
 MOST_RECONNECTIONS = 1800
-_SCRIPT = "no_reuse.lua"
+_RELAY_SCRIPT = "no_reuse.lua"
+_ENTRANCE_SCRIPT = "count_waits.lua"
+#: A variable of an entrance. It tells its counts only to those who know the UID of its Pod, which takes a login to the cluster.
+POD_UID = "POD_UID"
 
 _START = f"exec haproxy -db -f {FOLDER}/{CONFIGURATION}"
 #: On a kernel without IPv6, HAProxy would not start with the address `::`. An empty one means all addresses of IPv4.
@@ -55,20 +58,17 @@ global
 defaults
   mode tcp
   timeout connect 2s
-  # A pool of database connections can be idle for days. Keep-alive probes find a peer that is gone.
+  # A pool of database connections can be idle for days. Keep-alive probes find a peer that is gone (facts/haproxy#lost-connections).
   timeout client 24d
   timeout server 24d
   option tcpka
+  srvtcpka-idle 15s
+  srvtcpka-intvl 5s
+  srvtcpka-cnt 6
+  # A client can be a phone, which each probe wakes.
   clitcpka-idle 60s
-  srvtcpka-idle 60s
-"""
-_LOAD_SCRIPT = f"""\
-.if feature(LUA)
-.if version_atleast(3.2)
-  tune.lua.bool-sample-conversion normal
-.endif
-  lua-load {FOLDER}/{_SCRIPT}
-.endif
+  clitcpka-intvl 10s
+  clitcpka-cnt 6
 """
 _RUN_SCRIPT = f"""\
 .if feature(LUA)
@@ -78,9 +78,27 @@ _RUN_SCRIPT = f"""\
 """
 
 
-def relay_scripts() -> dict[str, str]:
-    """The files that the configuration of a relay loads, by their names."""
-    return {_SCRIPT: files(__package__).joinpath(_SCRIPT).read_text(encoding="utf-8")}
+def _load(script: str) -> str:
+    """Lines for the section `global`."""
+    return f"""\
+.if feature(LUA)
+.if version_atleast(3.2)
+  tune.lua.bool-sample-conversion normal
+.endif
+  lua-load {FOLDER}/{script}
+.endif
+"""
+
+
+def scripts_of(configuration: str) -> dict[str, str]:
+    """The files that a configuration loads, by their names."""
+    names = (name for name in (_RELAY_SCRIPT, _ENTRANCE_SCRIPT) if name in configuration)
+    return {name: files(__package__).joinpath(name).read_text(encoding="utf-8") for name in names}
+
+
+def path_of_waits(uid: str, seconds: int, services: Sequence[str]) -> str:
+    """Where a Pod of an entrance tells what became of the connections of the last seconds. `services`: each as NAMESPACE.NAME."""
+    return f"/waits/{uid}/{seconds:d}/{','.join(services)}"
 
 
 def _log_failures(where: str) -> str:
@@ -119,7 +137,7 @@ def relay_configuration(ports: Sequence[int], far_side: str, addresses: Sequence
     return f"""{_COMMON}\
 global
   max-spread-checks 10ms
-{_LOAD_SCRIPT}\
+{_load(_RELAY_SCRIPT)}\
 frontend workload
 {binds}\
 {_log_failures("port %[var(sess.port)] through %s")}\
@@ -172,6 +190,9 @@ def _attempts(seconds: float, *, has_cilium: bool) -> str:
   timeout connect {1000 // _ATTEMPTS_A_SECOND}ms
   retries {retries}
   server service 0.0.0.0
+.if feature(LUA)
+  tcp-response content lua.connects
+.endif
 """
     pauses = f"""\
   server pause {PAUSE} socks4 {PAUSE}
@@ -193,6 +214,8 @@ frontend pause
 def entrance_configuration(side: str, wait: float, *, has_cilium: bool = False) -> str:
     """Connects a relay to the Service that its certificate names, within `wait` seconds. It is the same for all apps, so no move restarts it."""
     return f"""{_COMMON}\
+global
+{_load(_ENTRANCE_SCRIPT)}\
 resolvers cluster
   parse-resolv-conf
   # Each connection needs an answer. By default, it would be dropped if DNS is silent for 1.5 s (facts/haproxy#silent-dns).
@@ -214,6 +237,9 @@ frontend entrance
   tcp-request content reject unless {{ var(txn.address) -m found }}
   tcp-request content set-dst var(txn.address)
   tcp-request content set-dst-port ssl_fc_sni,word(1,.)
+.if feature(LUA)
+  tcp-request content lua.arrives
+.endif
   use_backend crowded if {{ var(txn.address),table_conn_cur(waiting) ge {WAITING_FOR_ONE} }} || {{ be_conn(waiting) ge {WAITING_FOR_ALL} }}
   default_backend waiting
 backend waiting
@@ -228,6 +254,11 @@ frontend status
   mode http
   bind :{STATUS_PORT}
   timeout client 10s
+.if feature(LUA)
+  http-request return status 200 content-type application/json lf-string %[lua.waits] if {{ path_beg "/waits/${POD_UID}/" }}
+.else
+  http-request return status 501 if {{ path_beg /waits/ }}
+.endif
   http-request do-resolve(txn.address,cluster,ipv4) "str({ENTRANCE}.{ENTRANCE}.$SERVICES)"
   http-request return status 200 if {{ var(txn.address) -m found }}
   http-request return status 503

@@ -19,6 +19,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.answers.asking import Place, ask
 from portkey_migrate.traffic.relays import haproxy
+from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
 from portkey_migrate.traffic.relays.discovery import service_selects
 from portkey_migrate.traffic.relays.objects import relay_pods
 from portkey_migrate.traffic.relays.selections import SelectOnlyRelays
@@ -57,7 +58,9 @@ class AwaitTraefik(Settle):
         if seen not in context.observations:
             return pause.changed(values={**pause.values, RETRY_AFTER: _NEXT_LOOK})
         left = max(self._seconds_left(self.at_least, change, context), _LAST_REQUESTS - context.seconds_since(seen))
-        return ok("each Pod of Traefik leads to the relay") if left <= 0 else pause.changed(values={**pause.values, RETRY_AFTER: left})
+        if left > 0:
+            return pause.changed(values={**pause.values, RETRY_AFTER: left})
+        return once_cilium_follows(ok("each Pod of Traefik leads to the relay"), self.side, self.name, context)
 
     def _has_followed(self, context: Context) -> bool:
         inventory = inventory_of(context)

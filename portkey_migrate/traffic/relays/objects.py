@@ -68,6 +68,7 @@ def entrance_deployment(image: str, key: str) -> Fields:
     ports = [{"name": name, "containerPort": number, "protocol": "TCP"} for name, number in numbers.items()]
     resources = {**RESOURCES, "limits": {"memory": "1Gi"}}  # for all connections that may wait (facts/haproxy#retries)
     container = _container("entrance", image, haproxy.ENTRANCE_COMMAND, ports, haproxy.STATUS_PORT, resources)
+    container["env"] = [{"name": haproxy.POD_UID, "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.uid"}}}]
     template = {"metadata": {"labels": labels, "annotations": {MADE_BY: key}}, "spec": _pod(container, ENTRANCE, labels)}
     return {"spec": {"replicas": ENTRANCE_REPLICAS, "selector": {"matchLabels": labels}, "template": template}}
 
@@ -87,7 +88,7 @@ def relay_secret(relay: Relay, side: str, addresses: Sequence[str], *node_ports:
     return {
         "metadata.labels": {RELAY_LABEL: relay.name},
         NODES_FIELD: " ".join(addresses),
-        **_secret(configuration, subject, haproxy.relay_scripts()),
+        **_secret(configuration, subject),
     }
 
 
@@ -116,10 +117,10 @@ def relay_replica_set(
     return {"metadata.labels": own, "spec": {"replicas": relay.replicas, "selector": {"matchLabels": own}, "template": template}}
 
 
-def _secret(configuration: str, subject: Mapping[str, str], scripts: Mapping[str, str] | None = None) -> Fields:
+def _secret(configuration: str, subject: Mapping[str, str]) -> Fields:
     """`systems/kube/certificates.py` replaces `certificate` and `new-authority` when it sends a Secret, so that no key is recorded."""
     certificate = {"authority": f"source/{ENTRANCE}/{AUTHORITY}", "subject": subject}
-    texts = {haproxy.CONFIGURATION: configuration, **(scripts or {})}
+    texts = {haproxy.CONFIGURATION: configuration, **haproxy.scripts_of(configuration)}
     data = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
     return {"certificate": certificate, "plain-data": data, DIGEST_FIELD: digest_of("".join(texts.values()))}
 

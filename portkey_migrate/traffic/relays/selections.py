@@ -14,6 +14,7 @@ from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, v
 from portkey_migrate.core.model.relays import ACTIVE
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
+from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
 from portkey_migrate.traffic.relays.discovery import service_selects
 from portkey_migrate.traffic.relays.steps import ONLY_RELAYS, has_switched
 
@@ -89,7 +90,8 @@ class SelectOnlyRelays(_OfService):
         """An operator may restore the selector at once. The app then ends as in a rolling update."""
         settle = 0.0 if (change.before or {}).get(ONLY_RELAYS) else self.settle
         left = settle - context.seconds_since(f"{self.name} {context.key}")
-        return ok() if left <= 0 else not_yet("the app may still get requests", None, "ingress controllers to follow", **{RETRY_AFTER: left})
+        pause = ok() if left <= 0 else not_yet("the app may still get requests", None, "ingress controllers to follow", **{RETRY_AFTER: left})
+        return once_cilium_follows(pause, self.side, self.name, context) if settle else pause
 
 
 class RestoreSelector(SelectOnlyRelays):

@@ -23,6 +23,7 @@ from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.systems.kube.relay import KIND, LABELS, NAME, STATE
 from portkey_migrate.traffic.relays import objects
+from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
 from portkey_migrate.traffic.relays.entrance import MakeOnce, node_ports_of
 from portkey_migrate.traffic.relays.objects import CLOSED_FIELD, entrance_addresses, relay_pods, resources_beside
 
@@ -49,6 +50,11 @@ class OfRelay(Step):
         return seconds - context.seconds_since(f"{self.name} {change.after} {context.key}")
 
     def _settled(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
+        """The result of a switch on which the next step relies."""
+        pause = self._paused(seconds, change, context, result)
+        return once_cilium_follows(pause, self.side, self.name, context) if seconds else pause
+
+    def _paused(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
         left = self._seconds_left(seconds, change, context) if result.passes else 0.0
         return result if left <= 0 else not_yet(result.message, None, "all nodes and ingress controllers to follow", **{RETRY_AFTER: left})
 
@@ -235,7 +241,8 @@ class Settle(OfRelay):
         return None if observed.object is None else {}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return self._settled(self.seconds, change, context, ok("switched"))
+        wait = self._settled if self.before == "stop" else self._paused  # elsewhere, a node that lags only lets connections wait
+        return wait(self.seconds, change, context, ok("switched"))
 
 
 class LeadBack(OfRelay):

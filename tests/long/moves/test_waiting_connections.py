@@ -19,6 +19,8 @@ def test_relay_leaves_the_services_of_an_app_whose_start_outlasts_the_wait(tmp_p
         said = operator.run_command("advance", "app", APP, "--to", "protected", "-y").err
         assert operator.run_command("history").out.count("connection-wait") == 1
         assert "connection-wait" in operator.run_command("report").out
+        for command in ("history", "report"):
+            assert "not counted: the lab" in " ".join(operator.run_command(command).out.split())
     assert "✔ scale-up:target" not in said
     assert "✔ undo-stand-by-relay:target" in said
     assert "That is over connection-wait (30s): requests may have failed" in said

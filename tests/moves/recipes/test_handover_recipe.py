@@ -48,8 +48,9 @@ def test_app_is_down_in_three_of_the_seven_states() -> None:
 def test_each_step_after_prepared_is_undone_or_kept() -> None:
     done = [item.name for state, items in FORWARD.items() if state != "prepared" for item in items if isinstance(item, Step)]
     undone = [item.step.name for item in BACK["prepared"] if isinstance(item, Undo)]
-    way_back = ("settle-before-end-lead-back", "end-lead-back", "settle-before-asking-again")
+    way_back = ("end-lead-back", "settle-before-asking-again")
     without_a_trace = [f"{step}:source/vaultwarden/vaultwarden" for step in way_back]
+    without_a_trace += ["count-connections:target/vaultwarden/vaultwarden"]
     without_a_trace += [f"{step}:target/Deployment/vaultwarden/vaultwarden" for step in ("local-images-start", "own-images")]
     assert sorted(set(done) - set(undone)) == sorted([*KEPT, *without_a_trace, END_OF_PLACEHOLDER.format("again")])
 

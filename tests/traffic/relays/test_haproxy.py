@@ -106,7 +106,7 @@ class Site:
         for old, new in changes.items():
             texts = [text.replace(old, new) for text in texts]
         (folder / haproxy.CONFIGURATION).write_text(texts[0])
-        for name, script in haproxy.relay_scripts().items():
+        for name, script in haproxy.scripts_of(configuration).items():
             (folder / name).write_text(script)
         for name, value in data.items():
             (folder / name).write_bytes(base64.b64decode(value))

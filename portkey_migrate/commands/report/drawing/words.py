@@ -15,11 +15,9 @@ def outage(seconds: float, limit: float) -> str:
     return f"{duration(seconds)} (limit {duration(limit)})" if limit else duration(seconds)
 
 
-def waited(seconds: float, limit: float) -> str:
-    """What new connections felt of a downtime. Nothing measures them, and on busy machines they can fail within the limit too."""
-    if seconds > limit:
-        return f"That is over connection-wait ({duration(limit)}): requests may have failed"
-    return f"That is within connection-wait ({duration(limit)}): requests probably only waited"
+def over_the_wait(seconds: float, limit: float) -> list[str]:
+    """A sentence if a downtime has outlasted the limit for waiting connections. It is known before they are counted, and if they are not."""
+    return [f"That is over connection-wait ({duration(limit)}): requests may have failed"] if 0 < limit < seconds else []
 
 
 def down_since(since: datetime, now: datetime, tz: tzinfo | None, seconds: float, limit: float, verb: str = "has") -> str:

@@ -106,6 +106,7 @@ _STEPS = (
     ("", "", "namespace close-namespace reopen-namespace fence label-fence fence-policy fence-binding release-fence blocklist last-run"),
     ("", "", "add-stand-ins remove-stand-ins return-to-stand-in stand-by-relay relay-priority bridge-to-relay end-bridge copy-policy"),
     ("", "", "keep-connections standby-policy export-policy admit-clients settle select-only-app await-traefik lead-back end-lead-back"),
+    ("", "", "count-connections"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
     ("", "", "udp-service udp-slice switch-udp-endpoint divert-udp restore-udp allow-sharing share-address"),

@@ -159,7 +159,7 @@ class Progress:
         seconds = event.get("for", event.get("seconds"))
         if not isinstance(seconds, int | float):
             return ["  ▏ Up again."]
-        waited = [f"  ▏ {words.waited(seconds, event['wait'])}."] if event.get("wait") else []
+        waited = [f"  ▏ {sentence}." for sentence in words.over_the_wait(seconds, event.get("wait", 0.0))]
         return [f"  ▏ Was down {words.outage(float(seconds), self._limit)}. Up again.", *waited]
 
     def _on_method(self, event: events.ChangedMethod) -> list[str]:

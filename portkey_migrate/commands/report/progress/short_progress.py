@@ -22,6 +22,7 @@ from portkey_migrate.core.events import Event
 from portkey_migrate.core.items import Check, Confirm, Question
 from portkey_migrate.core.model.trials import TASK_PREFIX, tried_app
 from portkey_migrate.core.text import count, duration, listed
+from portkey_migrate.journal.waits import COUNT
 
 _TITLE, _BAR, _QUOTED = 28, 20, 40  # columns
 
@@ -130,6 +131,8 @@ class ShortProgress:
         verdict, message = event["verdict"], event.get("why") or ""
         subject.seconds += float(event.get("took") or 0.0)
         subject.wait, subject.is_running = {}, True
+        if event["name"].startswith(COUNT) and verdict in ("ok", "warn"):
+            return [*self._finished(subject), f"{'▏' if verdict == 'ok' else '!'} {subject.name}  {message}"]
         if event.get("kept"):
             return [] if subject.is_going_back else self._warning(subject, event)  # the result of a rollback lists what stays
         if verdict == "warn":
@@ -157,12 +160,8 @@ class ShortProgress:
 
     def _on_up(self, subject: _Subject, event: events.Up) -> list[str]:
         subject.down = None
-        seconds, wait = float(event["for"]), event.get("wait")
-        lines = [f"is up again after {words.outage(seconds, subject.limit)}"]
-        if wait and seconds > wait:
-            lines.append(words.waited(seconds, wait))
-        elif wait:
-            lines[0] += "; requests probably only waited"
+        seconds = float(event["for"])
+        lines = [f"is up again after {words.outage(seconds, subject.limit)}", *words.over_the_wait(seconds, event.get("wait", 0.0))]
         return [*self._finished(subject), *(f"▏ {subject.name}  {line}" for line in lines)]
 
     # ---- lines ----

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import datetime, tzinfo
+from itertools import chain
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Line, Table
 from portkey_migrate.core.text import count, duration
-from portkey_migrate.journal import outages
+from portkey_migrate.journal import outages, waits
 from portkey_migrate.journal.rows import CheckRecord
 
 _SYMBOLS = {"done": "✔", "rolled-back": "✖", "blocked": "✖", "parked": "✖", None: "◐"}
@@ -70,7 +71,8 @@ class History(NamedTuple):
             return []
         move, moves = entry.move.transition, [one.move.transition for one in self.entries if one.move is not None and one.subject == entry.subject]
         ended = (one.seconds() for one in outages.outages(moves) if one.until and move.begun < one.until <= (move.ended or one.until))
-        return [f"Was down {duration(seconds)}. {words.waited(seconds, limit)}." for seconds in ended]
+        counted = waits.counted(move, moves, chain.from_iterable(one.move.rows for one in self.entries if one.move is not None))
+        return [f"{'. '.join([f'Was down {duration(seconds)}', *words.over_the_wait(seconds, limit)])}; {counted}." for seconds in ended]
 
     def _refusal(self, one: Any, latest: datetime) -> tuple[str, ...]:
         """Checks that ran without a move: they blocked it, or a preflight ran them."""

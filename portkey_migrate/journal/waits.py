@@ -1,0 +1,32 @@
+"""Finds what the entrances have counted for a downtime. The count is a row of the transition that ends it, or of the next one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from itertools import takewhile
+from typing import TYPE_CHECKING
+
+from portkey_migrate.core.text import duration
+from portkey_migrate.journal import outages
+
+if TYPE_CHECKING:
+    from portkey_migrate.journal.rows import Row, Transition
+
+COUNT = "count-connections:"  # begins the name of that row
+TOPIC = "downtime"  # among the facts of an app
+
+
+def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row]) -> str:
+    """The count for the downtime to which the transition `after` belongs. `moves`: those of its app, the oldest first."""
+    later = takewhile(lambda move: move.down_from is None, (move for move in moves if move.id > after.id))
+    ids = {after.id, *(move.id for move in later)}
+    results = (row.result for row in rows if row.transition in ids and row.name.startswith(COUNT))
+    return next((result.message for result in results if result is not None and "given_up" in result.values), "connections not counted")
+
+
+def of_last_downtime(moves: Sequence[Transition], rows: Sequence[Row]) -> str:
+    """The length and the count of an app's latest downtime. "": it has not ended, or the app has no relays."""
+    downtimes = outages.outages(moves)
+    if not downtimes or downtimes[-1].until is None or not any(row.name.startswith("lead-back:") for row in rows):
+        return ""
+    return f"{duration(downtimes[-1].seconds())}; {counted(downtimes[-1].ended, moves, rows)}"

@@ -1,0 +1,111 @@
+"""Extends the pause after a switch until Cilium has applied it on each node (facts/cilium#the-table-of-services).
+
+An agent that lags still leads connections to a Pod that is about to stop. No object shows that, so the table is read in the agents' Pods.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+
+from portkey_migrate.apps.assignment.objects import labels_of
+from portkey_migrate.apps.network.network_policies import Manifest
+from portkey_migrate.apps.workloads.in_containers import exec_in
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.names import RELAY_LABEL, to_name
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import AppInventory, Side, value_at
+from portkey_migrate.core.model.results import CheckResult, not_yet, warn
+from portkey_migrate.traffic.relays.discovery import service_selects
+
+#: Seconds by which a pause can grow. With the longest pause, that is within the timeout of a step.
+LONGEST_LAG = 20.0
+_AGENT = "cilium-agent"
+_READ_TABLE = ("cilium-dbg", "bpf", "lb", "list", "-o", "json")
+_PATIENCE = 10.0  # seconds, for one agent
+_NEXT_LOOK = 0.5
+Table = Mapping[str, set[str]]  # by the address of a Service: those to which a node leads it
+
+
+def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Context) -> CheckResult:
+    """The result of the `pause` of a step, or `not-yet` while a node lags. It never fails: a rollback has to end."""
+    name = f"Cilium follows {step} {context.key}"
+    if context.inventory is None or name in context.observations:
+        return pause
+    try:
+        agents = _agents(side, context)  # during the pause, so that a cluster without Cilium loses no time
+        if not pause.passes or not agents:
+            return pause
+        context.seconds_since(f"wait until {name}")
+        tables = context.in_parallel([partial(_read_table, side, agent, context) for agent in agents])
+        lag = next(_lags(side, agents, tables, context.inventory, context), "")
+    except Unreachable:
+        return pause
+    if lag and context.seconds_since(f"wait until {name}") < LONGEST_LAG:
+        return not_yet(lag, None, "Cilium to follow", **{RETRY_AFTER: _NEXT_LOOK})
+    context.observations[name] = True
+    if lag:
+        return warn(f"{lag} after {LONGEST_LAG:.0f} s, so connections there can fail")
+    return pause.changed(message="Cilium has followed" if all(tables) else "Cilium could not be asked whether it has followed")
+
+
+def _agents(side: Side, context: Context) -> list[Manifest]:
+    name = f"agents of Cilium on the {side} {context.key}"
+    if name not in context.observations:
+        context.observations[name] = []
+        daemon_sets = [found for found in context.list(side, "DaemonSet") if _has_agent(found["spec"]["template"])]
+        for namespace in {found["metadata"]["namespace"] for found in daemon_sets}:
+            context.observations[name] += filter(_has_agent, context.list(side, "Pod", namespace))
+    return list(context.observations[name])
+
+
+def _has_agent(pod: Manifest) -> bool:
+    return any(container.get("name") == _AGENT for container in value_at(pod, "spec.containers") or ())
+
+
+def _read_table(side: Side, agent: Manifest, context: Context) -> Table:
+    """Empty if it cannot be read. An agent on a lost node is not asked, because each try would prolong the downtime."""
+    if not is_ready(agent):
+        return {}
+    try:
+        slots = json.loads(context.run([*exec_in(context, side, agent, _AGENT), *_READ_TABLE], _PATIENCE).stdout)
+    except ValueError:
+        return {}
+    table: dict[str, set[str]] = {}
+    for frontend, backends in slots.items():
+        table.setdefault(_address(frontend), set()).update(map(_address, backends))
+    return table
+
+
+def _address(entry: str) -> str:
+    """The address in `10.96.0.10:53/UDP (1)`."""
+    return entry.partition(" ")[0].rpartition(":")[0].strip("[]")
+
+
+def _lags(side: Side, agents: Sequence[Manifest], tables: Sequence[Table], inventory: AppInventory, context: Context) -> Iterator[str]:
+    for service in _services(side, inventory, context):
+        pods = context.list(side, "Pod", service["metadata"]["namespace"])
+        for agent, table in zip(agents, tables, strict=True):
+            backends = table.get(service["spec"].get("clusterIP"))
+            if backends is not None and not _is_applied(service, backends, pods, inventory):
+                yield f"Cilium on {agent['spec']['nodeName']} has not applied the switch of Service {service['metadata']['name']}"
+
+
+def _services(side: Side, inventory: AppInventory, context: Context) -> Iterator[Manifest]:
+    """The Services that a move switches."""
+    names = {*inventory.owned, *inventory.shared, *(f"Service/{relay.namespace}/{to_name(relay.name)}" for relay in inventory.relays)}
+    for namespace in sorted({relay.namespace for relay in inventory.relays}):
+        for service in context.list(side, "Service", namespace):
+            if f"Service/{namespace}/{service['metadata']['name']}" in names and service["spec"].get("selector"):
+                yield service
+
+
+def _is_applied(service: Manifest, backends: set[str], pods: Sequence[Manifest], inventory: AppInventory) -> bool:
+    """Whether a node leads a Service to no Pod that has left it, and an open `pm-to` to some Pod. A bridge leads to relays that are not selected."""
+    bridged = [relay.name for relay in inventory.relays if service["metadata"]["name"] in relay.bridged_services]
+    selected = [pod for pod in pods if service_selects(service, labels_of(pod)) or labels_of(pod).get(RELAY_LABEL) in bridged]
+    wanted = {value_at(pod, "status.podIP") for pod in selected}
+    others = {value_at(pod, "status.podIP") for pod in pods} - wanted
+    needs_a_pod = RELAY_LABEL in labels_of(service) and any(map(is_ready, selected))
+    return backends.isdisjoint(others) and not (needs_a_pod and backends.isdisjoint(wanted))

@@ -1,0 +1,127 @@
+"""Asks both entrances after a downtime whether connections still wait, and what became of the others (docs/reference/traffic.md#what-is-counted)."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Mapping, Sequence
+from functools import partial
+from http import HTTPStatus
+from typing import Any, NamedTuple
+
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.names import ENTRANCE, to_name
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import CLUSTERS, Change, Ref, Side, value_at
+from portkey_migrate.core.model.relays import OTHER_SIDE
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.core.text import count, duration
+from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.traffic.relays import haproxy
+from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
+from portkey_migrate.traffic.relays.objects import own_pods
+from portkey_migrate.traffic.relays.steps import LeadBack, Settle
+
+#: Seconds without a new connection on the way back. Until then, some node or ingress controller still leads to the relay.
+_QUIET = 1.0
+_PATIENCE = 5.0  # seconds, for one answer
+_NEXT_LOOK = 1.0
+_NEXT_TRY = 5.0
+
+
+class Tally(NamedTuple):
+    """What one Pod of an entrance says about the connections to an app since its downtime began (`count_waits.lua`)."""
+
+    held: int | None = None  # they wait now. None: the Pod has not said it
+    waited: int = 0  # and were let through
+    longest: float = 0.0  # seconds, of those
+    given_up: int = 0
+    quiet: float = math.inf  # seconds since the latest one came
+    gap: str = ""  # why the numbers are incomplete
+
+
+class CountConnections(Settle):
+    """A pause that goes on until no entrance holds a connection to the app, or `connection-wait` is over. Its result has the counts."""
+
+    kind = "count-connections"
+    name_format = "{kind}:{serves}/{relay.namespace}/{relay.name}"
+    serves: Side  # where the app runs
+
+    def seconds_to_verify(self, context: Context) -> float:
+        return self.timeout + self.seconds + context.plan.connection_wait
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if not (pause := super().verify(change, context)).passes:
+            return pause
+        far_side = OTHER_SIDE[self.serves]
+        way_back = context.changes.get(LeadBack(far_side, self.relay).name)
+        if way_back is None or not way_back.after:
+            return _not_counted(f"{CLUSTERS[far_side]} has not led them back")
+        if not (followed := once_cilium_follows(pause, self.serves, self.name, context)).passes:
+            return followed
+        far = _ask_entrance(far_side, context)
+        near = _ask_entrance(self.serves, context)  # second, because the other one hands its connections to it
+        left = context.plan.connection_wait - context.seconds_since(f"first count {self.name} {context.key}")
+        if left > 0 and (reason := _reason_to_wait(far, near)):
+            pace = _NEXT_TRY if any(tally.held is None for tally in far) else _NEXT_LOOK
+            return not_yet(reason, None, "connections to reach the app", **{RETRY_AFTER: min(pace, left)})
+        inventory = inventory_of(context)
+        if inventory.serves_dns:
+            return _not_counted("queries over UDP do not wait")
+        return _counted([*far, *near]) if inventory.connections_can_wait else _not_counted("they do not wait for this app")
+
+
+def _reason_to_wait(far: Sequence[Tally], near: Sequence[Tally]) -> str:
+    """`far`: of the entrance that leads back."""
+    if held := sum(tally.held or 0 for tally in (*far, *near)):
+        return f"{count(held, 'connection waits', 'connections wait')} at the entrances"
+    if any(tally.quiet < _QUIET for tally in far):
+        return "new connections still go to the other cluster"
+    return next((f"leading connections back for all of connection-wait: {tally.gap}" for tally in far if tally.held is None), "")
+
+
+def _counted(tallies: Sequence[Tally]) -> CheckResult:
+    if gap := next((tally.gap for tally in tallies if tally.gap), ""):
+        return _not_counted(gap)
+    waited = sum(tally.waited for tally in tallies)
+    longest = max(tally.longest for tally in tallies)
+    given_up = sum(tally.given_up for tally in tallies)
+    held = sum(tally.held or 0 for tally in tallies)
+    message = f"{count(waited, 'connection')} waited, the longest {duration(longest)}" if waited else "no connection got through after a wait"
+    message += f"; {given_up} given up"
+    if not (waited or given_up or held):
+        message = "no connection had to wait; 0 given up"
+    values: dict[str, Any] = {"waited": waited, "longest_wait": longest, "given_up": given_up, "still_waiting": held}
+    if held:
+        return warn(f"{message}; {held} still waiting", **values)
+    return warn(message, **values) if given_up else ok(message, **values)
+
+
+def _not_counted(why: str) -> CheckResult:
+    return ok(f"connections not counted: {why}", waited=None, longest_wait=None, given_up=None, still_waiting=None)
+
+
+def _ask_entrance(side: Side, context: Context) -> Sequence[Tally]:
+    since = context.migration.start_of_downtime() or context.now()
+    seconds = max(math.ceil((context.now() - since).total_seconds()), 0)
+    try:
+        pods = [pod for pod in own_pods(context, Ref(side, "Deployment", ENTRANCE, ENTRANCE)) if value_at(pod, "status.podIP")]
+        tallies = context.in_parallel([partial(_ask_pod, side, pod, seconds, context) for pod in pods])
+    except Unreachable as error:
+        return [Tally(gap=error.what)]
+    return tallies or [Tally(held=0, gap=f"the entrance of {CLUSTERS[side]} has no Pod")]
+
+
+def _ask_pod(side: Side, pod: Mapping[str, Any], seconds: int, context: Context) -> Tally:
+    services = [f"{relay.namespace}.{to_name(relay.name)}" for relay in inventory_of(context).relays]
+    path = haproxy.path_of_waits(pod["metadata"]["uid"], seconds, services)
+    reply = kube_of(context, side).proxy(namespace=ENTRANCE, pod=pod["metadata"]["name"], port=haproxy.STATUS_PORT, path=path, timeout=_PATIENCE)
+    if reply["status"] == HTTPStatus.NOT_IMPLEMENTED:
+        return Tally(gap="the relay-image has no Lua")
+    if reply["status"] != HTTPStatus.OK:
+        return Tally(gap=f"the entrance of {CLUSTERS[side]} cannot be asked ({reply.get('error') or reply['status']})")
+    try:
+        return Tally(**json.loads(reply["body"]))
+    except (ValueError, TypeError):  # that of an earlier release answers each path like its readiness probe
+        return Tally(gap="the entrances need `migrate refresh`")

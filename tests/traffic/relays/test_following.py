@@ -1,0 +1,120 @@
+"""How long a move waits for Cilium and for the entrances, and what it then says."""
+
+import json
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.core.cluster.names import ENTRANCE_LABEL
+from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.model import Change
+from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.journal import waits
+from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.traffic.recipe import Traffic
+from portkey_migrate.traffic.relays.cilium_rules import LONGEST_LAG
+from portkey_migrate.traffic.relays.steps import LeadBack, Settle
+from tests.support.manifests import manifest
+from tests.traffic.relays.test_ingress_switch import home, pod
+
+PAUSE = 3
+WAIT = 30
+NOT_COUNTED = {"waited": None, "longest_wait": None, "given_up": None, "still_waiting": None}
+
+
+@pytest.fixture
+def context():
+    context = home()
+    way_back = LeadBack("source", context.inventory.relays[0])
+    context.changes = {way_back.name: Change(way_back.ref(context), {}, {"spec.selector.relay": "wiki"})}
+    for system in context.systems.values():
+        entrance = pod("pm-entrance/first", {ENTRANCE_LABEL: "true"})
+        entrance["metadata"]["uid"] = "1"
+        system.put(entrance)
+        system.proxy = lambda **_: says()
+    return context
+
+
+def says(**tally):
+    return {"status": 200, "body": json.dumps({"held": 0, **tally})}
+
+
+def result_of(step, context):
+    change = Change(step.ref(context), {}, {})
+    result = repeat_until_final(context, lambda: step.verify(change, context), step.seconds_to_verify(context))
+    assert result.passes
+    return result
+
+
+def count(context):
+    return result_of(Traffic(context.inventory).after_downtime("target")[0], context)
+
+
+@pytest.mark.parametrize("busy", [{"held": 2}, {"quiet": 0.1}], ids=["holds", "gets-more"])
+@pytest.mark.parametrize(("until", "expected"), [(0, PAUSE), (11, 11), (999, PAUSE + WAIT)])
+def test_connections_are_led_back_until_the_entrance_has_none_or_the_wait_is_over(context, busy, until, expected):
+    context.systems["source"].proxy = lambda **_: says(**busy) if context.clock.at < until else says()
+    count(context)
+    assert context.clock.at == pytest.approx(expected)
+
+
+def test_counts_of_both_entrances_are_added(context):
+    context.systems["source"].proxy = lambda **_: says(waited=2, longest=6.5, given_up=1)
+    context.systems["target"].proxy = lambda **_: says(waited=40, longest=4.0, given_up=3, quiet=0.0)
+    result = count(context)
+    assert (result.verdict, result.message) == ("warn", "42 connections waited, the longest 6.5s; 4 given up")
+    assert context.clock.at == PAUSE
+
+
+@pytest.mark.parametrize(("status", "why"), [(200, "migrate refresh"), (501, "no Lua"), (403, "cannot be asked (403)"), (None, "is silent")])
+def test_an_entrance_that_does_not_say_leads_back_for_the_whole_wait_and_is_not_counted_as_zero(context, status, why):
+    def proxy(**_):
+        if status is None:
+            raise Unreachable("K3s is silent")
+        return {"status": status, "body": ""}
+
+    context.systems["source"].proxy = proxy
+    result = count(context)
+    assert why in result.message
+    assert (result.values, context.clock.at) == (NOT_COUNTED, PAUSE + WAIT)
+
+
+def test_a_restarted_entrance_is_not_counted_as_zero(context):
+    context.systems["target"].proxy = lambda **_: says(gap="an entrance has restarted")
+    assert (count(context).values, context.clock.at) == (NOT_COUNTED, PAUSE)
+
+
+def test_a_cluster_that_has_not_led_back_is_not_waited_for(context):
+    assert (count(replace(context, changes={}, systems={})).values, context.clock.at) == (NOT_COUNTED, PAUSE)
+
+
+def test_a_downtime_does_not_get_the_count_of_the_next_one():
+    moves = [SimpleNamespace(id=n, down_from=since) for n, since in enumerate(("noon", None, "evening", None))]
+    rows = [SimpleNamespace(transition=3, name=f"{waits.COUNT}target/wiki/wiki", result=ok("2 given up", given_up=2))]
+    assert [waits.counted(move, moves, rows) for move in moves[1:3]] == ["connections not counted", "2 given up"]
+
+
+@pytest.mark.parametrize(
+    ("lag", "seconds", "words"),
+    [(0, PAUSE, "has followed"), (8, 8, "has followed"), (999, PAUSE + LONGEST_LAG, "can fail"), (None, PAUSE, "not be asked")],
+)
+def test_an_app_stops_when_cilium_no_longer_leads_to_it(context, lag, seconds, words):
+    def run(*_):
+        if lag is None:
+            return CommandResult(1, "", "forbidden")
+        backend = "10.42.0.1" if context.clock.at < lag else "10.42.0.2"
+        return CommandResult(0, json.dumps({"10.43.0.7:80/TCP (1)": [f"{backend}:8080/TCP (4) (1)"]}), "")
+
+    agent = {"nodeName": "cellar", "containers": [{"name": "cilium-agent"}]}
+    context.systems["target"].put(
+        manifest("DaemonSet/kube-system/cilium", {"template": {"spec": agent}}),
+        manifest("Pod/kube-system/cilium-a", agent, status={"conditions": [{"type": "Ready", "status": "True"}]}),
+        manifest("Service/wiki/wiki", {"clusterIP": "10.43.0.7", "selector": {"is": "relay"}}),
+        pod("wiki/app", {"is": "app"}, "10.42.0.1"),
+        pod("wiki/relay", {"is": "relay"}, "10.42.0.2"),
+    )
+    context.runner = run
+    assert words in result_of(Settle("target", context.inventory.relays[0], PAUSE, "stop"), context).message
+    assert context.clock.at == pytest.approx(seconds)

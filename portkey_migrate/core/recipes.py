@@ -32,7 +32,7 @@ class Method:
     name: str
     forward: Callable[[Any, Any], Recipe]
     back: Callable[[Any, Any], Recipe]
-    rollback_seconds: float = 0.0  # expected downtime of a move and of a rollback, until one is measured. The limit keeps this part for a rollback
+    rollback_seconds: float = 0.0  # the part of the limit for the downtime that is kept for an automatic rollback
     outage_states: tuple[str, ...] = ()  # the states in which users are down; (): none
     words: Mapping[str, str] = field(default_factory=dict)  # texts for the screens: `moves`, `back`, …
     kind: str = "app"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, NamedTuple
 
@@ -41,6 +41,7 @@ PROMOTION = 20.0
 #: A Pod that became ready later than this after its start may have been ready before: Kubernetes only keeps the time of the latest change.
 _LONGEST_START = 900.0
 _DIVERSION = 3.0  # seconds before the first stop, in which new connections are led to the relays
+_REATTACH = 10.0  # seconds until a volume of Ceph has left one cluster and reached the other, as in the lab
 
 
 def seconds_until_rollback(limit: float, rollback_seconds: float) -> float:
@@ -106,12 +107,14 @@ def estimate(plan: Plan, volumes: Iterable[Mapping[str, Any]], *, has_backups: b
 
 #: Values of `start-fits-the-limit`: the longest start or grace period of a Pod on K3s, and whether each container says when it has started.
 POD_SECONDS, HAS_PROBES = "pod_seconds", "has_probes"
+#: A value of `stop-fits-the-limit`: the seconds for which the Pods are known to delay their end.
+_DELAY = "delay_seconds"
 _RESERVE = 1.5  # of the limit that a refusal proposes: one measurement is not exact
 
 
 @check(scenario="copy-too-slow", when="moving", sources="facts/kubernetes#downward-api")
 def downtime_fits_the_limit(context: Context) -> CheckResult:
-    """The Pods of the copy are ready, and their latest pass, a checkpoint of CloudNativePG and the start of the app on K3s fit into the limit."""
+    """The Pods of the copy are ready, and their latest pass, a checkpoint of CloudNativePG and the app's stop and start fit into the limit."""
     inventory, passes = inventory_of(context), []
     for volume in inventory.copied:
         if why := copies_of(context).why_lost(Pass(volume.namespace, volume.claim, "source", TIMED)):
@@ -121,20 +124,41 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
         if result is None or "seconds" not in result.values:
             return warn(f"the time of a pass of {volume.label} is not known", cluster="both")
         passes.append(float(result.values["seconds"]))
-    stops = max(sum(bool(member.replicas) for member in inventory.members) - len(inventory.replicated), 1)
-    total, measured = stops * STOP_AND_ROUTE + max(passes, default=0.0), [f"the last copy took {duration(max(passes))}"] if passes else []
-    measured += [f"{stops} workloads stop one after the other"] if stops > 1 else []
-    total += _DIVERSION if inventory.connections_can_wait else 0.0
+    of_data = [Part("copy", max(passes))] if passes else []
     pods = pods_of(context, "source")
     for cluster in inventory.replicated:  # each starts before the next one, and all before the app
         instances = context.pods(cluster.ref("source"))
-        shutdown, start = seconds_to_shut_down(context, cluster.ref("target")), seconds_to_start(instances)
-        total += PROMOTION + shutdown + (start or 0.0)
-        measured += [f"checkpoints of {cluster.name} took {duration(shutdown)}", _started(cluster.name, start)]
+        seconds = PROMOTION + seconds_to_shut_down(context, cluster.ref("target")) + (seconds_to_start(instances) or 0.0)
+        of_data.append(Part(f"database {cluster.name}", seconds))
         pods = [pod for pod in pods if pod not in instances]
-    start = seconds_to_start(pods)
-    total += start or 0.0
-    return _against_limit(context, total, f"{', '.join(measured)}, and {_started('the app', start)}")
+    stop = context.migration.passed_entry_check(context.subject, "stop-fits-the-limit") or ok()
+    parts = _parts_of_a_move(context, stop.values.get(_DELAY, 0), of_data, seconds_to_start(pods))
+    return _with_estimate(context, _against_limit(context, sum(part.seconds for part in parts), _named(parts)), parts)
+
+
+def _parts_of_a_move(context: Context, delay: float, of_data: Sequence[Part], start: float | None) -> list[Part]:
+    """`delay`: of the stop. `start`: as measured on K3s."""
+    inventory = inventory_of(context)
+    workloads = max(sum(bool(member.replicas) for member in inventory.members) - len(inventory.replicated), 1)
+    assumed = workloads * STOP_AND_ROUTE / 2
+    diversion = _DIVERSION if inventory.connections_can_wait else 0.0
+    starting = Part("start at least", assumed) if start is None else Part("start", assumed + start)
+    return [Part("stop", diversion + assumed + delay), *of_data, starting]
+
+
+def _with_estimate(context: Context, result: CheckResult, parts: Sequence[Part]) -> CheckResult:
+    """Adds the values for `journal/expected_downtime.py`. The time for Ceph is too uncertain to refuse a move, so it counts only here."""
+    inventory = inventory_of(context)
+    if inventory.images:
+        parts = [*parts[:-1], Part("volumes", _REATTACH), parts[-1]]
+    needs_hands = (context.app is not None and context.app.while_stopped) or any(disk.target_node != disk.node for disk in inventory.disks)
+    basis = _named(parts) + (", without your work by hand" if needs_hands else "")
+    total = round(sum(part.seconds for part in parts), 1)
+    return result.changed(values={**result.values, "value": total, EXPECTED_DOWNTIME: basis})
+
+
+def _named(parts: Iterable[Part]) -> str:
+    return ", ".join(f"{part.what} {duration(part.seconds)}" for part in parts)
 
 
 @check(reads=("source",), real_case="test_starts.py::test_slow_app_moves_and_returns", sources="facts/kubernetes#terminating-pods")
@@ -142,11 +166,11 @@ def start_fits_the_limit(context: Context) -> CheckResult:
     """The start of the app on K3s fits into the limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
     pods = pods_of(context, "source")
     start, grace = seconds_to_start(pods), max(map(grace_period, pods), default=0)
-    result = _against_limit(context, start or 0.0, _started("the app", start))
+    result = _against_limit(context, start or 0.0, _started(start))
     if context.rollback_seconds and not result.passes:  # a method without downtime keeps no time for a rollback
         return result
     has_probes = all(container.keys() & {"readinessProbe", "startupProbe"} for pod in pods for container in pod["spec"]["containers"])
-    return ok(_started("the app", start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
+    return ok(_started(start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
 
 
 @check(reads=("source",), real_case="test_ordinary_apps.py::test_pod_that_ends_slowly", sources="facts/kubernetes#pods-that-end-slowly")
@@ -155,15 +179,30 @@ def stop_fits_the_limit(context: Context) -> CheckResult:
     if context.app is None or not context.app.outage or not context.rollback_seconds:
         return skip("the app has no downtime with a limit", cluster="source")
     # The Pods of one workload end together, and the workloads one after the other.
-    pods = [pod for member in inventory_of(context).members if member.kind in OWNERS for pod in context.pods(member.ref("source"))[:1]]
-    allowed, start = seconds_until_rollback(context.app.outage, context.rollback_seconds), seconds_to_start(pods) or 0.0
-    if start + sum(map(grace_period, pods)) <= allowed:
-        return ok("the grace periods of its Pods fit into the limit", cluster="source")
+    inventory = inventory_of(context)
+    pods = [pod for member in inventory.members if member.kind in OWNERS for pod in context.pods(member.ref("source"))[:1]]
+    allowed = seconds_until_rollback(context.app.outage, context.rollback_seconds)
+    start = seconds_to_start(pods) or 0.0
+    always_fits = start + sum(map(grace_period, pods)) <= allowed
+    moves_next = context.app.strategy == ROLLING and context.migration.reached(context.subject, "prepared")
+    result = ok("the grace periods of its Pods fit into the limit", cluster="source")
+    if always_fits and not moves_next:  # the delays cost a command in each container
+        return result
     delays = [max(of_pod) for pod in pods if (of_pod := list(certain_delays(context, pod)))]
+    if not always_fits:
+        result = _judge_slow_stop(context, start, delays, max(map(grace_period, pods)), allowed)
+    delay = sum(seconds for seconds, _ in delays)
+    if moves_next and not (inventory.copied or inventory.replicated):  # for those, `downtime-fits-the-limit` knows more
+        result = _with_estimate(context, result, _parts_of_a_move(context, delay, (), seconds_to_start(pods_of(context, "source"))))
+    return result.changed(values={**result.values, _DELAY: delay})
+
+
+def _judge_slow_stop(context: Context, start: float, delays: Sequence[tuple[int, str]], longest: int, allowed: float) -> CheckResult:
+    """`longest`: of the grace periods."""
     result = _against_limit(context, start + sum(seconds for seconds, _ in delays), "; ".join(why for _, why in delays))
     if delays and not result.passes:
         return result
-    if (longest := max(map(grace_period, pods))) > allowed:
+    if longest > allowed:
         what = f"a Pod has a grace period of {duration(longest)}. If it needs more than {duration(allowed)} to end, the move is rolled back"
         return warn(what, "if it ends slowly, raise `outage` in phases/apps.yaml", cluster="source")
     return ok("no Pod is known to end too slowly", cluster="source")
@@ -189,11 +228,11 @@ def _against_limit(context: Context, total: float, parts: str) -> CheckResult:
             FileEdit(to_copy=f"phases/apps.yaml: outage: {as_in_a_plan(minutes * 60)}"),
             **values,
         )
-    return ok(f"about {duration(math.ceil(total))}: {parts}", **values, **{EXPECTED_DOWNTIME: parts})
+    return ok(f"about {duration(math.ceil(total))}: {parts}", **values)
 
 
-def _started(what: str, seconds: float | None) -> str:
+def _started(seconds: float | None) -> str:
     """Kubernetes records whole seconds."""
     if seconds is None:
-        return f"the start of {what} is not known"
-    return f"{what} started in {duration(seconds) if seconds else 'less than 1s'}"
+        return "the start of the app is not known"
+    return f"the app started in {duration(seconds) if seconds else 'less than 1s'}"

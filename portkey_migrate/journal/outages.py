@@ -65,26 +65,6 @@ def is_commit(move: Any) -> bool:
     return (move.direction, move.reaches) == ("forward", "committed")
 
 
-def last_move(transitions: Sequence[Any]) -> float | None:
-    """The downtime in seconds of the latest move to Talos. None: never measured."""
-    return next((outage.seconds() for outage in _finished(transitions, "forward", "forward")), None)
-
-
-def last_rollback(transitions: Sequence[Any]) -> float | None:
-    """The downtime in seconds of the latest rollback that an operator requested. None: never measured."""
-    return next((outage.seconds() for outage in _finished(transitions, "back", "back")), None)
-
-
-def last_automatic_rollback(transitions: Sequence[Any]) -> float | None:
-    """Seconds from the failure until users were back on K3s, in the latest automatic rollback. None: never measured."""
-    return next(((outage.until - outage.ended.begun).total_seconds() for outage in _finished(transitions, "forward", "back") if outage.until), None)
-
-
-def _finished(transitions: Sequence[Any], began: str, ended: str) -> list[Outage]:
-    newest_first = reversed(outages(transitions))
-    return [outage for outage in newest_first if outage.until and (outage.began.direction, outage.ended.direction) == (began, ended)]
-
-
 def down_since(moves: Sequence[Any]) -> datetime | None:
     """The start of the outage that has not ended. None: users are served."""
     return next((outage.since for outage in outages(moves) if outage.until is None), None)

@@ -87,9 +87,13 @@ class Queries:
         """Oldest first."""
         return self._select(Transition, statements.TRANSITIONS, its_subject=subject_id)
 
+    def check_records(self, subject_id: str) -> list[CheckRecord]:
+        """All results of the entry checks of a subject, the oldest first."""
+        return self._select(CheckRecord, statements.CHECK_RECORDS, its_subject=subject_id)
+
     def entry_checks(self, subject_id: str) -> list[CheckRecord]:
         """The newest result of each entry check of a subject."""
-        return list({record.check: record for record in self._select(CheckRecord, statements.CHECK_RECORDS, its_subject=subject_id)}.values())
+        return list({record.check: record for record in self.check_records(subject_id)}.values())
 
     def latest_trials(self) -> dict[str, RecordedTrial]:
         """By the id of the app."""

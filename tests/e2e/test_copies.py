@@ -94,7 +94,7 @@ def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case):
         said = move.result()
 
     assert "copy-again:source/pictures: its Pod on the source was killed by signal 9. Starting it again" in said
-    assert "the last copy took" in said
+    assert "s, copy " in said
     assert started_copy_pods(case) == [3, 3]
     assert (target.volume_folder("album", "pictures") / "first.jpg").read_text() == "a picture"
     assert (copy_pods(source, "album"), copy_pods(target, "album"), case.served_by(ALBUM)) == ({}, {}, "cellar")

@@ -103,7 +103,7 @@ def test_cloudnative_pg_moves_and_comes_back_by_replication(case):
 @pytest.mark.usefixtures("orders")
 def test_app_returns_by_itself_if_the_promoted_cluster_never_starts(case):
     def cordon(question):
-        assert "checkpoints of orders-db took" in question
+        assert ", database orders-db " in question
         case.target.kubectl("cordon", "cellar")
         return "y"
 

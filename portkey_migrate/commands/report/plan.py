@@ -195,7 +195,10 @@ class PlanPreview(NamedTuple):
         signs = [row.sign for row in view.lines]
         counts = [f"{signs.count(sign)} {word}" for sign, word in _SIGNS.items() if sign in signs]
         otherwise = " Apps that run on it can be interrupted." if view.subject.startswith("node/") else " No downtime expected."
-        down = f" The app is down during some steps (limit {duration(view.outage)})." if view.outage else otherwise
+        if view.subject.startswith("app/") and any(row.transition == "committed" and row.name == "confirm" for row in view.lines):
+            otherwise = " The commit can restart its Pods."
+        is_down = view.outage and any(row.down for row in view.lines)
+        down = f" The app is down during some steps (limit {duration(view.outage)})." if is_down else otherwise
         typed = arguments(view.subject)
         return [
             Line((", ".join(counts) or "Nothing to change") + f".{down}"),

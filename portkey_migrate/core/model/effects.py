@@ -25,6 +25,7 @@ been successful. A check that confirms an effect records it too.
 | `backed-up` `scheduled-backup` | a backup exists |
 | `vm-snapshots` | every VM has a snapshot |
 | `written` | none: it measures how much was written since the switchover |
+| `interrupted` | none: a command has found the app down, so this downtime says nothing about the next one |
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from __future__ import annotations
 from portkey_migrate.core.model.relays import OTHER_SIDE
 
 POSTPONED = "postponed:target"
+INTERRUPTED = "interrupted"
 #: A restore records what it finds in the clusters at its own time. These texts mark such records, so that screens do not show them as new:
 #: the first is the `who` of a transition and the `sent_under` of an attempt, the second the message of a result.
 LOST_COMPUTER = "the lost computer"

@@ -23,8 +23,10 @@ ON_MACHINE = "on_machine"
 RECORDED_ANSWERS = "answers"
 #: A value of a result that blocks a step: its work was lost, for example with a Pod, and the engine may send its change again.
 SEND_AGAIN = "send_again"
-#: A value of a result: the downtime of the move, as the question names it.
+#: A value of a result: the parts of an estimated downtime, as the question names them. `value` is their sum.
 EXPECTED_DOWNTIME = "expected_downtime"
+#: A value of a result: the machines of K3s that have the old volumes of an app. "" stands for those of a volume that names none.
+VOLUME_MACHINES = "volume_machines"
 #: A value of a result that is not final yet: the share of the work that is done, from 0 to 1, for a progress bar.
 PROGRESS = "progress"
 #: A value of a result that is not final yet: what it waits for has a deadline that lies ahead, so its own time-out has not begun.

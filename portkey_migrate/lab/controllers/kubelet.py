@@ -197,6 +197,8 @@ class Kubelets(Controller):
             {"type": name, "status": value} for name, value in (("Initialized", "True"), ("ContainersReady", ready_status), ("Ready", ready_status))
         ]
         status["conditions"] = updated_conditions(pod, *new_conditions, time=timestamp(now))
+        # A program that has lacked its device has just started again.
+        started = timestamp(now) if part_of(world.environment.facts, pod).get("device") else status.get("startTime", timestamp(now))
         status["containerStatuses"] = [
             {
                 "name": one["name"],
@@ -205,7 +207,7 @@ class Kubelets(Controller):
                 "ready": pod_is_ready,
                 "started": True,
                 "restartCount": 0,
-                "state": {"running": {"startedAt": timestamp(now)}},
+                "state": {"running": {"startedAt": started}},
             }
             for one in pod["spec"]["containers"]
         ]

@@ -18,11 +18,12 @@ from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.expected_downtime import interruption
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose, parts_of_question
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.engine.outage_record import OutageEvents
-from portkey_migrate.moves.engine.questions import fill_in
+from portkey_migrate.moves.engine.questions import downtimes_of, fill_in
 from portkey_migrate.moves.engine.run import Hooks, Run, StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transition_runner import TransitionRunner
@@ -72,9 +73,7 @@ class MoveHooks(Hooks):
         self._has_runbook = True
 
     def question(self, text: str) -> str:
-        journal = self.subjects.journal
-        results = [row.result for row in journal.rows(self.transition.id)]
-        question = fill_in(text, journal.transitions(self.subject.id), self.method, results, self.subjects.plan.connection_wait)
+        question = fill_in(text, downtimes_of(self.subjects, self.subject.id), self.method, self.subjects.plan.connection_wait)
         facts, asking = parts_of_question(question)
         of_trial = for_the_question(self.subjects, self.subject) if self.transition.direction == "forward" else []
         return " ".join([facts, *self._statements_of_checks(), *self._losses_of_apps(), *of_trial]) + asking
@@ -127,6 +126,7 @@ class Execution:
     write_ahead: StoresCopies | None = None
     _over_limit: dict[str, bool] = field(default_factory=dict)  # see MoveHooks.over_limit_at_start
     _moving: set[str] = field(default_factory=set)  # subjects that this command is moving
+    _has_run: set[str] = field(default_factory=set)  # those of them for which it has run a transition
 
     @contextmanager
     def moving(self, id_: str) -> Iterator[None]:
@@ -136,6 +136,7 @@ class Execution:
             yield
         finally:
             self._moving.discard(id_)
+            self._has_run.discard(id_)
 
     def refuse_while_others_unfinished(self, subject: Subject, goal: str = "") -> None:
         """Refuses to advance while users of another app are down, and to begin a cutover while any other move is unfinished, except a commit."""
@@ -187,6 +188,9 @@ class Execution:
         context.key, context.rolling_back = transition.key, transition.direction == "back"
         method, journal = self.subjects.method(subject), self.subjects.journal
         has_outage = bool(method.outage_states) and transition.purpose is not Purpose.COMPLETES and not outages.is_commit(transition)
+        if subject.id not in self._has_run and outages.is_down(journal.transitions(subject.id)):
+            journal.record_checks([interruption(transition, context.now())])
+        self._has_run.add(subject.id)
 
         def refuse_downtime() -> None:
             self.refuse_while_others_unfinished(subject)

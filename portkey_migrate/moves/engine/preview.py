@@ -10,7 +10,8 @@ from portkey_migrate.core.items import Check, Confirm, Item, Question
 from portkey_migrate.core.model import CLUSTERS, Change, products, split_path
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.moves.engine.questions import fill_in
+from portkey_migrate.journal import outages
+from portkey_migrate.moves.engine.questions import downtimes_of, fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.trial_statements import for_the_preview
 from portkey_migrate.traffic.stand_ins.discovery import with_stand_ins
@@ -61,11 +62,13 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     lines: list[Line] = []
     items: list[Item] = []
     problems: list[str] = []
-    down = False
+    down = outages.is_down(subjects.journal.transitions(id_))
     for state, recipe in method.forward(entry, context.subject_inventory).items():
+        down = down and state != "protected"
         for item in with_stand_ins(recipe, context) if not life.reached(subject.state, state) else ():
             items.append(item)
             n = len(items)
+            down = down or (bool(method.outage_task) and state in method.outage_states)  # another subject has asked
             if isinstance(item, Step):
                 step = _step(item, context)
                 problems += [] if step.was_read or step.change in problems else [step.change]
@@ -73,9 +76,9 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
                 lines.append(Line(n, state, item.name, step.sign, step.object, step.change, undo, down, item.switchover))
                 down = down and not item.switchover
             elif isinstance(item, Confirm):
-                question = fill_in(item.question, subjects.journal.transitions(id_), method, wait=subjects.plan.connection_wait)
+                question = fill_in(item.question, downtimes_of(subjects, id_), method, wait=subjects.plan.connection_wait)
                 lines.append(Line(n, state, "confirm", "", "you", question, "", down))
-                down = bool(method.outage_states)
+                down = state in method.outage_states
             elif isinstance(item, Question):
                 lines.append(Line(n, state, "question", "", "you", item.question, "", down))
             elif isinstance(item, Check):

@@ -11,12 +11,12 @@ from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Confirm, Item, Question
 from portkey_migrate.core.model.effects import end_of_rollbacks
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, CheckResult
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import duration, listed, shell_line
-from portkey_migrate.journal import outages, trust
-from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.journal import trust
+from portkey_migrate.journal.expected_downtime import Downtime, Downtimes, expected_downtimes
+from portkey_migrate.journal.rows import Row, Subject
 
 if TYPE_CHECKING:
     from portkey_migrate.core.events import EventHandler
@@ -72,9 +72,7 @@ def _digest(command: OwnCommand) -> str:
 
 
 # ---- the expected downtime ----
-# It is what a check has just measured or that of an earlier move, whichever is longer, else the estimate of the method.
 
-_STEP = 5  # seconds; one measurement does not allow a more precise estimate
 #: What a rollback after the switchover does, by `Guarantee.writes`, and until when.
 _ROLLBACK_KEEPS = {
     "kept": "keeps writes to volumes until {end}",
@@ -84,47 +82,41 @@ _ROLLBACK_KEEPS = {
 }
 
 
-def fill_in(question: str, transitions: Sequence[Transition], method: Method, results: Sequence[CheckResult | None] = (), wait: float = 0.0) -> str:
-    """The question as the operator reads it. `results`: of the rows before it. `wait`: the seconds for which connections wait.
+def downtimes_of(subjects: Subjects, id_: str) -> Downtimes:
+    journal = subjects.journal
+    transitions = journal.transitions(id_)
+    rows: list[Row] = []
+    for transition in transitions:
+        rows += journal.rows(transition.id)
+    return expected_downtimes(transitions, rows, journal.check_records(id_))
+
+
+def fill_in(question: str, downtimes: Downtimes, method: Method, wait: float = 0.0) -> str:
+    """The question as the operator reads it. `wait`: the seconds for which connections wait.
 
     A question may contain `{down}` (the move), `{waiting}`, `{automatic_rollback}`, `{requested_rollback}` and `{rollback_keeps}`.
     They are filled when the operator is asked, so that the recorded question is the same in every run.
     """
     if "{" not in question:
         return question
-    measured = [result.values for result in results if result is not None and EXPECTED_DOWNTIME in result.values]
-    of_move, basis = outages.last_move(transitions), "as in its last move"
-    if measured and measured[-1]["value"] >= (of_move or 0.0):
-        of_move, basis = measured[-1]["value"], measured[-1][EXPECTED_DOWNTIME]
-    of_rollback = method.rollback_seconds if of_move is None or method.outage_task else of_move  # a rollback has the steps of the move
     return question.format(
-        waiting=waiting(of_move or method.rollback_seconds, wait),
-        down=about(of_move, method.rollback_seconds) + (f" ({basis})" if measured else ""),
-        automatic_rollback=about(outages.last_automatic_rollback(transitions), of_rollback),
-        requested_rollback=about(outages.last_rollback(transitions), of_rollback),
+        waiting=waiting(downtimes.move, wait),
+        down=downtimes.move,
+        automatic_rollback=downtimes.rollback,
+        requested_rollback=downtimes.rollback,
         rollback_keeps=rollback_keeps(method),
     )
 
 
-def waiting(downtime: float, wait: float) -> str:
+def waiting(downtime: Downtime, wait: float) -> str:
     """The end of a sentence about an expected downtime; "" if no connection waits."""
-    may_fail = " (connection-wait), so some users may see errors" if downtime >= wait else ""
+    may_fail = " (connection-wait), so some users may see errors" if (downtime.seconds or 0.0) >= wait else ""
     return f"; new connections wait for up to {duration(wait)}{may_fail}" if wait else ""
 
 
 def rollback_keeps(method: Method) -> str:
     """The rest of a sentence that begins with "A rollback"."""
     return _ROLLBACK_KEEPS[method.guarantee.writes].format(end=end_of_rollbacks(method.guarantee.data))
-
-
-def about(measured: float | None, otherwise: float) -> str:
-    """`about 2m 10s` if it was measured, else `about 1m (estimate)`."""
-    return f"about {rounded(measured)}" if measured is not None else f"about {rounded(otherwise)} (estimate)"
-
-
-def rounded(seconds: float) -> str:
-    """A duration, rounded up to five seconds."""
-    return duration(max(-(-round(seconds) // _STEP) * _STEP, _STEP))
 
 
 # ---- confirmations, and whether anybody could give them ----
@@ -152,5 +144,5 @@ def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahe
                 continue
         question = item.question
         if isinstance(item, Confirm):
-            question = fill_in(question, subjects.journal.transitions(subject.id), subjects.method(subject), wait=subjects.plan.connection_wait)
+            question = fill_in(question, downtimes_of(subjects, subject.id), subjects.method(subject), wait=subjects.plan.connection_wait)
         raise Usage(f"{subject.id}: the move to {goal} needs {need}, and there is no terminal to ask on", why=question, hint=hint)

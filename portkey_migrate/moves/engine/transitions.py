@@ -26,13 +26,14 @@ from portkey_migrate.core.events import EventHandler, StateLine
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import OWNER_CAN_MEND
-from portkey_migrate.core.model.tasks import ADOPTED, method_text
+from portkey_migrate.core.model.tasks import ADOPTED, FINISH_TASK, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
+from portkey_migrate.journal.way_back import K3s, Way, way_back
 from portkey_migrate.moves.engine import evening_trials, failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.engine.machine_advice import add_advice_about_machines
@@ -423,13 +424,17 @@ class Transitions:
         return replace(outcome, next=f"{when}: migrate advance {arguments(subject.id)}", ahead="soak" if soaks else "")
 
     def _state_line(self, subject: Subject, idle: str) -> StateLine:
-        """An app that was committed before this command is promised no rollback, because K3s can have ended since."""
         if subject.kind != "app" or outages.is_down(self.subjects.journal.transitions(subject.id)):
             return StateLine(subject.id, subject.state, subject.soak_until, idle=idle)
-        method = self.subjects.method(subject)
-        goes_back_alone = subject.serves == "target" and not method.outage_task and subject.method != ADOPTED
-        rollback = rollback_keeps(method) if goes_back_alone and not (idle and subject.state == "committed") else ""
+        rollback = rollback_keeps(self.subjects.method(subject)) if subject.serves == "target" and self._goes_back_alone(subject) else ""
         return StateLine(subject.id, subject.state, subject.soak_until, CLUSTERS.get(subject.serves or "source", ""), rollback, idle)
+
+    def _goes_back_alone(self, app: Subject) -> bool:
+        journal = self.subjects.journal
+        k3s = K3s.of(journal.subjects(), erased=frozenset())  # erased disks only tell the other ways apart
+        is_closed = any(move.outcome != "blocked" for move in journal.transitions(FINISH_TASK))
+        moved = replace(app, strategy=self.subjects.strategy(app))
+        return way_back(moved, journal.check_records(app.id), k3s, is_closed=is_closed).way is Way.ALONE
 
     def renew_runbooks(self) -> None:
         """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""

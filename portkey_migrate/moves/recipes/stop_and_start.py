@@ -319,27 +319,27 @@ STOPPING_METHODS = (
         90.0,
         moves="K3s and Talos use the same volumes, one after the other. The rows of the database are counted before and after. A dump is saved "
         "before, and restored once as a test.",
-        rollback="keeps writes to volumes (same volumes), about 1 minute 30 seconds of downtime",
+        rollback="keeps writes to volumes (same volumes)",
     ),
     _method(
         "handover",
         Guarantee(data="same-volume", writes="kept"),
         60.0,
         moves="K3s and Talos use the same volume, one after the other. No data is copied.",
-        rollback="keeps writes to volumes (same volume), about 1 minute of downtime",
+        rollback="keeps writes to volumes (same volume)",
     ),
     _method(
         "shared",
         Guarantee(data="same-files", writes="kept"),
         60.0,
         moves="K3s and Talos mount the same NFS or SMB shares, one after the other. Others may write there only if the plan says so.",
-        rollback="keeps writes to volumes (same files), about 1 minute of downtime",
+        rollback="keeps writes to volumes (same files)",
     ),
     _method(
         "singleton",
         Guarantee(data="none", writes="none"),
         30.0,
         moves="The app ends on K3s, and then starts on Talos. It never runs on both.",
-        rollback="no data to keep, about 30 seconds of downtime",
+        rollback="no data to keep",
     ),
 )

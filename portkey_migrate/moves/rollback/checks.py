@@ -8,7 +8,7 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY_FIELD, of_app
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.model.results import VOLUME_MACHINES, CheckResult, block, ok
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.data.volumes.claims import claims_have_their_volumes, volume_in_use
@@ -55,4 +55,16 @@ def rollback_is_possible(context: Context) -> CheckResult:
         uncordon = Fix(to_copy=KUBECTL.line(context, "source", "", "uncordon", "NODE"))
         fix = uncordon if not schedulable else Fix(to_copy=f"migrate rollback task {moved}") if moved else ""
         return block("; ".join(missing), fix, **values)
-    return ok(f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values)
+    return ok(
+        f"{count(len(schedulable), 'node')} can run Pods, {len(wanted)} objects exist", **values, **{VOLUME_MACHINES: _machines_of_volumes(context)}
+    )
+
+
+def _machines_of_volumes(context: Context) -> list[str]:
+    """For `journal/way_back.py`. A volume that both clusters use outlasts the machines of K3s, unless it is on the disk of one."""
+    inventory = inventory_of(context)
+    machines = {""} if inventory.replicated else set[str]()
+    for volume in inventory.volumes:
+        if volume.disk or volume in inventory.copied:
+            machines.add(only_node(context.get(Ref("source", "PersistentVolume", "", volume_in_use(context, volume))).object or {}))
+    return sorted(machines)

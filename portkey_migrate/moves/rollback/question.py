@@ -11,10 +11,10 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.recipes import Method
-from portkey_migrate.journal import outages
+from portkey_migrate.journal.expected_downtime import Downtime, rounded
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
-from portkey_migrate.moves.engine.questions import about, rounded, waiting
+from portkey_migrate.moves.engine.questions import waiting
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.rollback.rows import is_switchover
 from portkey_migrate.traffic.own_connection import needs_of_the_move
@@ -32,7 +32,7 @@ _PLACES = {"same-volume": " (same volume)", "same-files": " (same files)", "copi
 def rollback_question(
     subject: Subject,
     written: str,
-    transitions: Sequence[Transition],
+    downtime: Downtime,
     started_rows: Sequence[tuple[Transition, Row]],
     method: Method,
     possible: str,
@@ -49,14 +49,9 @@ def rollback_question(
         since = f" ({switchover:%a %Y-%m-%d %H:%M} UTC)" if switchover is not None else ""
         writes = _WRITES[method.guarantee.writes].format(_PLACES.get(method.guarantee.data, ""))
         data = f"Written since the switchover{since}: {written or 'not measured'}. {writes}"
-    measured = outages.last_rollback(transitions)
-    if measured is None and not method.outage_task and (of_move := outages.last_move(transitions)) is not None:
-        seconds, downtime = of_move, f"about {rounded(of_move)}, as in its move"  # a rollback has the same steps
-    else:
-        seconds, downtime = measured or method.rollback_seconds, about(measured, method.rollback_seconds)
     return (
         f"{subject.name} stops on Talos and starts on K3s. "
-        f"Expected downtime: {downtime}{waiting(seconds, wait)}. {data} "
+        f"Expected downtime: {downtime}{waiting(downtime, wait)}. {data} "
         f"{f'K3s can take it back: {possible}. ' if possible else ''}"
         f"{'' if method.outage_task else 'No other app goes back with it. '}Roll back to K3s?"
     )

@@ -20,7 +20,7 @@ from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import NewRow, Subject, Transition
 from portkey_migrate.moves import kinds, registry, stored_items
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
-from portkey_migrate.moves.engine.questions import ask, refuse_without_operator
+from portkey_migrate.moves.engine.questions import ask, downtimes_of, refuse_without_operator
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.waiting import check_until
 from portkey_migrate.moves.rollback import written
@@ -232,14 +232,15 @@ class Rollback(_Back):
         ask(self.subjects, question, f"migrate rollback {arguments(self.subject.id)}", typed=bool(warning))
 
     def _ask_about_app(self, warning: str) -> None:
-        transitions, started_rows = self.subjects.journal.transitions(self.subject.id), self.subjects.started_rows(self.subject, self.dest)
+        downtime = downtimes_of(self.subjects, self.subject.id).rollback
+        started_rows = self.subjects.started_rows(self.subject, self.dest)
         amount, command = self._measure_written(), f"migrate rollback {arguments(self.subject.id)}"
         inventory = self._context.inventory
         wait = self.subjects.plan.connection_wait if inventory is not None and inventory.connections_can_wait else 0.0
         question = (
             work_by_hand(self._context)
             + losses_of_a_rollback(self._context)
-            + rollback_question(self.subject, amount, transitions, started_rows, self.method, self._source_is_ready, wait)
+            + rollback_question(self.subject, amount, downtime, started_rows, self.method, self._source_is_ready, wait)
         )
         self._exposures = exposures(self.rows()[0], self._context)
         question = " ".join([*self._exposures.values(), question])

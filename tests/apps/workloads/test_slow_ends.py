@@ -2,11 +2,12 @@
 
 from dataclasses import replace
 from datetime import timedelta
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.core.ports import CommandResult
-from portkey_migrate.data.downtime import stop_fits_the_limit
+from portkey_migrate.data.downtime import downtime_fits_the_limit, stop_fits_the_limit
 from portkey_migrate.moves.engine.waiting import check_until
 from tests.support.fake_clock import FakeClock
 from tests.support.vaultwarden import NOW, clusters
@@ -34,6 +35,17 @@ def test_long_grace_period_blocks_only_if_the_pod_is_known_to_use_it(clusters, g
     clusters.source.get("Pod", "vaultwarden-1")["spec"] |= spec
     context = replace(clusters.context(), rollback_seconds=60.0, runner=lambda *_: CommandResult(0, status, ""))
     assert stop_fits_the_limit(context).verdict == verdict
+
+
+@pytest.mark.parametrize(("hook", "status", "seconds"), [(None, "", 4), (None, DEAF_SHELL, 34), ({"sleep": {"seconds": 12}}, "", 16)])
+def test_estimate_of_a_prepared_app_counts_a_slow_stop(clusters, hook, status, seconds):
+    spec = {"terminationGracePeriodSeconds": 30, "containers": [{"name": "main", "lifecycle": {"preStop": hook}}]}
+    clusters.source.get("Pod", "vaultwarden-1")["spec"] |= spec
+    clusters.inventory = replace(clusters.inventory, volumes=())
+    migration = SimpleNamespace(reached=lambda *_: True, passed_entry_check=lambda *_: stop)
+    context = replace(clusters.context(), rollback_seconds=60.0, migration=migration, runner=lambda *_: CommandResult(0, status, ""))
+    stop = stop_fits_the_limit(context)
+    assert stop.values["value"] == downtime_fits_the_limit(context).values["value"] == seconds
 
 
 @pytest.mark.parametrize(("ends_after", "verdict"), [(601, "ok"), (900, "not-yet")])

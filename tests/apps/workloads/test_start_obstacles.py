@@ -1,8 +1,6 @@
 """What the checks say about scalers, slow starts, and apps that call themselves."""
 
 from dataclasses import replace
-from datetime import timedelta
-from types import SimpleNamespace
 
 import pytest
 
@@ -15,15 +13,12 @@ from portkey_migrate.apps.workloads.start_obstacles import app_starts_without_it
 from portkey_migrate.core.cluster.names import fence_label, fence_policy_name
 from portkey_migrate.core.model import Change, Member
 from portkey_migrate.core.model.inventory import BY_POLICY
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
 from portkey_migrate.data.downtime import HAS_PROBES, POD_SECONDS, downtime_fits_the_limit, start_fits_the_limit
 from portkey_migrate.data.writers import source_is_quiet, target_is_quiet
-from portkey_migrate.moves.engine.questions import fill_in
-from portkey_migrate.moves.methods import METHODS
 from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest, website, workload
 from tests.support.two_clusters import TwoClusters, controller
-from tests.support.vaultwarden import INVENTORY, NAME, NOW, clusters, make_object, pod
+from tests.support.vaultwarden import INVENTORY, NAME, clusters, make_object, pod
 
 __all__ = ["clusters"]
 PAUSED = {"autoscaling.keda.sh/paused": "true"}
@@ -89,14 +84,10 @@ def test_slow_start_is_recorded_and_blocks_only_a_downtime(clusters):
 
 
 def test_estimate_counts_the_stop_of_each_running_workload(clusters):
-    clusters.inventory = replace(INVENTORY, members=tuple(Member("Deployment", f"web{replicas}", replicas, NAME) for replicas in range(4)))
+    clusters.inventory = replace(
+        INVENTORY, volumes=(), members=tuple(Member("Deployment", f"web{replicas}", replicas, NAME) for replicas in range(4))
+    )
     assert downtime_fits_the_limit(clusters.context()).values["value"] == 12
-
-
-@pytest.mark.parametrize(("estimate", "text"), [(10, "about 25s (as in its last move)"), (40, "about 40s (a pass)")])
-def test_second_move_expects_at_least_the_downtime_of_the_first(estimate, text):
-    first = SimpleNamespace(direction="forward", reaches="routed", down_from=NOW, down_to=NOW + timedelta(seconds=25))
-    assert fill_in("{down}", [first], METHODS["copy"], [ok(value=estimate, **{EXPECTED_DOWNTIME: "a pass"})]) == text
 
 
 @pytest.mark.parametrize(("time", "is_quoted"), [("13:25:00", False), ("13:30:20", True)])

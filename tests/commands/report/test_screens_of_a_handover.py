@@ -17,14 +17,14 @@ from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.commands.report.progress.progress import Progress
 from portkey_migrate.commands.report.rehearsal import Rehearsal
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving, status_page
-from portkey_migrate.commands.report.status.serving import k3s_is_destroyed
 from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.core.errors import Blocked, FailedMove, LogExcerpt, NeedsOperator, NotVerified, RolledBack
 from portkey_migrate.core.hints import Hint, LookAtPod
 from portkey_migrate.core.model import Change, Ref
-from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.model.results import VOLUME_MACHINES, CheckResult, block, ok
 from portkey_migrate.core.model.tasks import STOPPED_NODE
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.expected_downtime import expected_downtimes
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import Past
 from portkey_migrate.journal.rows import CheckRecord, Subject
@@ -273,10 +273,9 @@ def test_writer_is_shown_as_far_as_it_was_checked(snapshots: Any, now: datetime)
 
 
 def test_outage_ends_when_the_app_answers_publicly(snapshots: Any, now: datetime) -> None:
-    """It can begin in one transition and end in another. The duration of an automatic rollback counts from the failure."""
+    """It can begin in one transition and end in another."""
     rolled_back, moved = (snapshots[name]().past["app/vaultwarden"].moves for name in ("handover-came-home", "handover-in-the-soak"))
-    assert (outages.last_move(moved), outages.last_automatic_rollback(moved), outages.last_rollback(moved)) == (68.0, None, None)
-    assert (outages.last_move(rolled_back), outages.last_automatic_rollback(rolled_back)) == (None, 41.0)
+    assert [expected_downtimes(moves, (), ()).move.seconds for moves in (moved, rolled_back)] == [68.0, None]
     assert outages.outages(moved)[0].seconds(now + timedelta(days=1)) == 68.0
 
 
@@ -291,7 +290,7 @@ def test_blocked_ceph_client_is_shown_until_a_rollback_unblocks_it(snapshots: An
     unblocked = replace(blocked, transition=99, name=f"undo-{name}", item=recorded_item(f"undo-{name}"))
     for rows, fact in (([blocked], "192.168.0.106:0/31415, the old writer on K3s, cannot use Ceph since "), ([blocked, unblocked], "")):
         with_rows = replace(snapshot, past={subject.id: Past(past.moves, [*past.rows, *rows], past.check_records)})
-        known = dict(app_facts.collect(with_rows, subject, None, "Talos", now, UTC))
+        known = dict(app_facts.collect(with_rows, subject, None, "Talos", now, UTC, serving.RollbackOutlook()))
         assert known.get("blocked", "").startswith(fact)
         assert bool(known.get("blocked")) == bool(fact)
 
@@ -377,12 +376,17 @@ def test_last_server_that_has_kept_its_disk_can_start_k3s_without_an_erased_agen
     assert facts["back"] == back
 
 
-def test_any_erased_disk_counts_while_no_last_machine_is_known(snapshots, now):
+def test_all_screens_name_the_machine_that_has_left_with_an_old_volume(snapshots, now):
     snapshot = snapshots["handover-in-the-soak"]()
-    nodes = [Subject("node", name, state, 1, "convert", since=now) for name, state in (("metal0", "drained"), ("metal1", "joined"))]
-    snapshot = replace(snapshot, subjects=[*snapshot.subjects, *nodes])
-    assert not k3s_is_destroyed(snapshot)
-    assert k3s_is_destroyed(replace(snapshot, erased={"node/metal1"}))
+    nodes = [Subject("node", name, state, 1, "convert", since=now) for name, state in (("metal0", "k3s"), ("metal1", "joined"))]
+    record = CheckRecord("app/vaultwarden", "rollback-is-possible", ok(**{VOLUME_MACHINES: ["metal1"]}), now)
+    past = replace(snapshot.past[record.subject], check_records=[record])
+    snapshot = replace(snapshot, subjects=[*snapshot.subjects, *nodes], past={record.subject: past})
+    facts, _ = _facts(snapshot, now)
+    why = "No rollback is possible since 14:02:07: metal1 has left K3s with an old volume of vaultwarden"
+    assert facts["back"] == "after metal1 is rolled back"
+    assert facts["rollback"] == f"{why}; first `migrate rollback node metal1`"
+    assert f"{why}." in team_page.build(snapshot, None, now=now, state_folder="state/", tz=UTC).rollback
 
 
 def test_committed_app_does_not_advise_to_finish_while_a_phase_is_open(snapshots, now):

@@ -19,9 +19,9 @@ from portkey_migrate.core.events import StateLine
 from portkey_migrate.core.items import Check, Confirm
 from portkey_migrate.core.model import Member, Volume
 from portkey_migrate.core.model.inventory import Database
-from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.journal.expected_downtime import Downtime, Downtimes
 from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.engine.questions import fill_in
 from portkey_migrate.moves.stored_items import effect_of
@@ -37,7 +37,7 @@ CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
 DNS = "users pass the relay on K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
 #: The command that was typed, and the two lines of its result.
 AROUND = 3
-MEASURED = ok("", value=31.0, **{EXPECTED_DOWNTIME: "the last copy took 1.2s, and the app started in 25s"})
+MEASURED = Downtimes(Downtime(33.2, "estimate: stop 5s, copy 1.2s, start 27s"), Downtime(33.2, "estimate"))
 COPYING = CopyVolume("vaultwarden", "data", "source", "first")
 
 
@@ -75,7 +75,7 @@ def screen_of(name, direction, states):
                 continue
             lines += row(progress, item, **({"verdict": "warn", "why": DNS} if item.name == "names-lead-to-the-app" else {}))
             if isinstance(item, Confirm):
-                question = question_page(f"{fill_in(item.question, [], method, [MEASURED] if name == 'copy' else [])} [y/N] ", 80)
+                question = question_page(f"{fill_in(item.question, MEASURED, method)} [y/N] ", 80)
                 lines += [*progress.before_question(), *formats.render(question, "table", Terminal(80)).splitlines()]
             if is_down and effect_of(item).startswith("serves:"):
                 is_down, lines = False, lines + progress.lines({"event": "up", "subject": APP, "for": 31.0})

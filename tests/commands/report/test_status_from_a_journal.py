@@ -143,4 +143,4 @@ def test_status_says_how_to_roll_back_after_k3s_has_ended(folder_in_memory: Path
     snapshot = load(folder_in_memory / "state")
     assert snapshot is not None
     app = next(one for one in snapshot.subjects if one.kind == "app")
-    assert serving.rollback_note(snapshot, app, "Talos", None, None) == "not possible"
+    assert serving.rollback_note(snapshot, app, "Talos", None, serving.rollbacks(snapshot, None)[app.id]) == "not possible"

@@ -86,7 +86,7 @@ def test_cutover_with_a_copy_takes_at_most_25_lines_and_has_ids_only_if_wide(she
     assert [line for line in lines if len(line) > 80 or ":source" in line] == []
     lines = shell.type("migrate rollback app notes -o wide")
     assert any("undo-scale-to-0:source/notes" in line for line in lines)
-    assert "as in its move; new connections wait for up to 30s" in " ".join(" ".join(lines).split())
+    assert "as in its move); new connections wait for up to 30s" in " ".join(" ".join(lines).split())
 
 
 def test_demo_fits_two_screens(tmp_path):

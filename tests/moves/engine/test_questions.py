@@ -17,10 +17,11 @@ from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Direction, Ref
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.volumes.ceph import RestorePoint
+from portkey_migrate.journal.expected_downtime import Downtime, Downtimes
 from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.moves.engine.execution import resumed_event
 from portkey_migrate.moves.engine.outage_record import OutageEvents
-from portkey_migrate.moves.engine.questions import about, fill_in, refuse_without_operator, rounded
+from portkey_migrate.moves.engine.questions import fill_in, refuse_without_operator
 from portkey_migrate.moves.methods import METHODS
 from portkey_migrate.moves.rollback.question import question_about_all, rollback_question
 from portkey_migrate.moves.state_machines.node import CONVERTED
@@ -64,27 +65,9 @@ def _move(id_: int, direction: Direction, begun: float, down: float | None = Non
     )
 
 
-def test_estimate_is_marked_before_the_first_move() -> None:
-    """The recipe contains the estimate."""
-    question = fill_in(QUESTION, [], METHODS["handover"])
-    assert question == ("Expected: about 1m (estimate). Automatic rollback: about 1m (estimate). Later rollback: about 1m (estimate). Continue?")
-
-
-def test_rollback_is_expected_to_take_as_long_as_the_move() -> None:
-    moves = [_move(1, "forward", 0, 10), _move(2, "forward", 15, up=20, reaches="routed")]
-    question = fill_in(QUESTION, moves, METHODS["handover"])
-    assert question == "Expected: about 10s. Automatic rollback: about 10s (estimate). Later rollback: about 10s (estimate). Continue?"
-
-
-def test_measured_durations_replace_estimates() -> None:
-    """The automatic rollback is measured from the failure."""
-    moves = [
-        _move(1, "forward", 0, 10), _move(2, "back", 130, up=171),
-        _move(3, "forward", 300, 310), _move(4, "forward", 400, up=439, reaches="routed"),
-        _move(5, "back", 900, 905, 1029),
-    ]  # fmt: skip
-    question = fill_in(QUESTION, moves, METHODS["handover"])
-    assert question == "Expected: about 2m 10s. Automatic rollback: about 45s. Later rollback: about 2m 05s. Continue?"
+def test_question_names_each_downtime_with_its_basis() -> None:
+    question = fill_in(QUESTION, Downtimes(Downtime(8, "a"), Downtime(41, "b")), METHODS["handover"])
+    assert question == "Expected: about 8s (a). Automatic rollback: about 45s (b). Later rollback: about 45s (b). Continue?"
 
 
 @pytest.mark.parametrize(
@@ -96,7 +79,7 @@ def test_measured_durations_replace_estimates() -> None:
     ],
 )
 def test_question_promises_only_what_the_method_guarantees(method: Method, text: str) -> None:
-    assert fill_in("`migrate rollback` {rollback_keeps}.", [], method) == f"`migrate rollback` {text}."
+    assert fill_in("`migrate rollback` {rollback_keeps}.", Downtimes(), method) == f"`migrate rollback` {text}."
 
 
 @pytest.mark.parametrize(
@@ -108,18 +91,12 @@ def test_question_promises_only_what_the_method_guarantees(method: Method, text:
     ],
 )
 def test_question_warns_if_the_downtime_outlasts_the_wait(wait, text):
-    assert fill_in("{waiting}", [], METHODS["handover"], wait=wait) == text
+    assert fill_in("{waiting}", Downtimes(Downtime(60)), METHODS["handover"], wait=wait) == text
 
 
 def test_question_without_braces_is_unchanged() -> None:
     """The question of a stateless app contains no estimate."""
-    assert fill_in("Switch over?", [], METHODS["handover"]) == "Switch over?"
-
-
-@pytest.mark.parametrize(("seconds", "text"), [(1, "5s"), (41, "45s"), (58, "1m"), (60, "1m"), (120, "2m"), (126, "2m 10s")])
-def test_durations_are_rounded_up_to_five_seconds(seconds: float, text: str) -> None:
-    assert rounded(seconds) == text
-    assert about(seconds, 0) == f"about {text}"
+    assert fill_in("Switch over?", Downtimes(), METHODS["handover"]) == "Switch over?"
 
 
 def _subjects_with_operator(**answers: bool) -> Any:
@@ -127,7 +104,7 @@ def _subjects_with_operator(**answers: bool) -> Any:
     subjects: Any = SimpleNamespace(
         ports=SimpleNamespace(operator=operator),
         plan=SimpleNamespace(connection_wait=30.0, name="home"),
-        journal=SimpleNamespace(transitions=lambda _: []),
+        journal=SimpleNamespace(transitions=lambda _: [], check_records=lambda _: []),
         method=lambda subject: METHODS[subject.method],
         switchover_attempted=lambda _: False,
         context=lambda _: None,
@@ -135,10 +112,10 @@ def _subjects_with_operator(**answers: bool) -> Any:
     return subjects
 
 
-def test_question_that_nobody_can_answer_is_shown_with_its_durations() -> None:
+def test_question_that_nobody_can_answer_names_no_time_that_was_not_measured() -> None:
     with pytest.raises(Usage) as refused:
         refuse_without_operator(_subjects_with_operator(), Subject("app", "vaultwarden", "prepared", 7, "handover"), "quiesced", [Confirm(QUESTION)])
-    assert refused.value.why.startswith("Expected: about 1m (estimate).")
+    assert refused.value.why.startswith("Expected: not measured yet.")
 
 
 @pytest.mark.parametrize(("answers", "error"), [({}, Usage), ({"yes": False}, Refused), ({"yes": True}, None)])
@@ -171,7 +148,9 @@ def test_rollback_of_everything_names_the_order_and_the_time() -> None:
 def test_rollback_question_shows_writes_since_the_switchover() -> None:
     subject = Subject("app", "vaultwarden", "protected", 7, "handover", outage=180.0)
     written = "at most about 812 KiB"
-    question = rollback_question(subject, written, [], _steps_since_the_snapshot(), METHODS["handover"], "2 nodes take Pods, 6 objects stand")
+    question = rollback_question(
+        subject, written, Downtime(60, "estimate"), _steps_since_the_snapshot(), METHODS["handover"], "2 nodes take Pods, 6 objects stand"
+    )
     assert question == (
         "vaultwarden stops on Talos and starts on K3s. Expected downtime: about 1m (estimate). "
         "Written since the switchover (Tue 2026-11-24 14:06 UTC): at most about 812 KiB. The rollback keeps the writes to its volumes "
@@ -180,21 +159,18 @@ def test_rollback_question_shows_writes_since_the_switchover() -> None:
     )
 
 
-def test_first_rollback_is_expected_to_take_as_long_as_the_move() -> None:
-    move = replace(_move(1, "forward", 0), down_from=NOW, down_to=NOW + timedelta(seconds=8))
-    question = rollback_question(Subject("app", "notes", "protected", 7, "copy"), "", [move], [], METHODS["copy"], "")
-    assert "Expected downtime: about 10s, as in its move." in question
-
-
 @pytest.mark.parametrize(("seconds", "warning"), [(8, ""), (33, " (connection-wait), so some users may see errors")])
 def test_rollback_question_names_the_wait_and_warns_if_the_downtime_reaches_it(seconds, warning):
-    move = replace(_move(1, "forward", 0), down_from=NOW, down_to=NOW + timedelta(seconds=seconds))
-    question = rollback_question(Subject("app", "notes", "protected", 7, "copy"), "", [move], [], METHODS["copy"], "", 30.0)
-    assert f"as in its move; new connections wait for up to 30s{warning}. " in question
+    question = rollback_question(
+        Subject("app", "notes", "protected", 7, "copy"), "", Downtime(seconds, "as in its move"), [], METHODS["copy"], "", 30.0
+    )
+    assert f"as in its move); new connections wait for up to 30s{warning}. " in question
 
 
 def test_rollback_question_of_an_app_without_data_names_no_writes() -> None:
-    question = rollback_question(Subject("app", "usb", "protected", 7, "singleton"), "", [], _steps_since_the_snapshot(), METHODS["singleton"], "")
+    question = rollback_question(
+        Subject("app", "usb", "protected", 7, "singleton"), "", Downtime(30, "estimate"), _steps_since_the_snapshot(), METHODS["singleton"], ""
+    )
     assert question == (
         "usb stops on Talos and starts on K3s. Expected downtime: about 30s (estimate). It has no volume to take back. "
         "No other app goes back with it. "

@@ -10,36 +10,38 @@ from typing import Any
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import serving
-from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackEnd, effect, is_restored, source_node
+from portkey_migrate.commands.report.status.serving import CLUSTERS, OpenTransition, RollbackOutlook, effect, is_restored, source_node
 from portkey_migrate.core import text as core_text
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import kept_files
 from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
 from portkey_migrate.core.model.tasks import ADOPTED
-from portkey_migrate.core.text import duration, listed
-from portkey_migrate.journal import outages
+from portkey_migrate.core.text import listed
+from portkey_migrate.journal.expected_downtime import expected_downtimes
+from portkey_migrate.journal.way_back import Way
 
 WAITS_FOR_TALOS = "on Talos"  # the topic of what a rollback has postponed
 
 
 def collect(
-    snapshot: Any, subject: Any, moving: OpenTransition | None, serves: str, now: datetime, tz: tzinfo | None, end: RollbackEnd | None = None
+    snapshot: Any, subject: Any, moving: OpenTransition | None, serves: str, now: datetime, tz: tzinfo | None, rollback: RollbackOutlook
 ) -> tuple[tuple[str, str], ...]:
-    """Every fact of one app as (topic, text). `end`: since when it can no longer be rolled back without loss."""
+    """Every fact of one app as (topic, text)."""
     past = snapshot.past.get(subject.id)
     if past is None or subject.state == "forgotten":
         return ()
     facts = _RecordedFacts(past, now, tz)
-    if snapshot.finish or snapshot.means(subject, "one_way"):  # the path through K3s and the snapshots that the rows tell of are gone
+    if rollback.way is Way.CLOSED:  # the path through K3s and the snapshots that the rows tell of are gone
         known = {"data": _data(facts, moving, serves, begun=True), "rollback": "not possible", "backup": _backup(facts)}
     elif subject.method == ADOPTED:
-        return ("data", "moved by hand, and not compared"), ("rollback", f"stop it on Talos, copy its data back, then {_command(subject)}")
+        by_hand = f"stop it on Talos, copy its data back, then {_command(subject)}"
+        return ("data", "moved by hand, and not compared"), ("rollback", _why_no_rollback(facts, rollback) or by_hand)
     else:
         known = {
             "data": _data(facts, moving, serves, begun=not snapshot.means(subject, "first") and not snapshot.means(subject, "prepared")),
             "users": _users(facts, serves),
             "written": _written(facts, subject) if serves == "Talos" else "",
-            "rollback": _rollback(facts, subject, moving, serves, end),
+            "rollback": _rollback(facts, subject, moving, serves, rollback),
             WAITS_FOR_TALOS: _postponed(facts, subject),
             "blocked": _blocked_client(facts),
             "backup": _backup(facts),
@@ -137,51 +139,60 @@ def _written(facts: _RecordedFacts, subject: Any) -> str:
     return f"since the switchover: {measured.result.message}; measured {facts.when(measured.at)}"
 
 
-def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, end: RollbackEnd | None) -> str:
+def _rollback(facts: _RecordedFacts, subject: Any, moving: OpenTransition | None, serves: str, rollback: RollbackOutlook) -> str:
     """How the app can be rolled back, for how long it would be down, and until when this works."""
     if moving is not None and moving.transition.direction == "back":
         return "is running"
     if serves == "Talos":
-        return _rollback_from_talos(facts, subject, end)
+        return _rollback_from_talos(facts, subject, rollback)
     if moving is None:
         return ""
     if moving.transition.outcome == "parked":
         node = source_node(facts.past.rows) or "its node"
         return f"{_command(subject)}; K3s starts the app only after its old Pods have ended and {node} has responded"
-    return f"automatic if a step fails before the switchover{_expected_downtime(outages.last_automatic_rollback(facts.past.moves), facts)}"
+    return f"automatic if a step fails before the switchover{_expected_downtime(facts)}"
 
 
-def _rollback_from_talos(facts: _RecordedFacts, subject: Any, end: RollbackEnd | None) -> str:
-    if end is not None and end.needs:
-        outlook = ", and its disks are destroyed" if end.is_final else f"; first `migrate rollback node {end.needs}`"
-        return f"{end.sentence(facts.now, facts.tz)}{outlook}"
+def _why_no_rollback(facts: _RecordedFacts, rollback: RollbackOutlook) -> str:
+    end = rollback.end
+    if end is None or not end.needs:
+        return "not possible" if rollback.way is Way.DESTROYED else ""
+    outlook = ", and its disks are destroyed" if rollback.way is Way.DESTROYED else f"; first `migrate rollback node {end.needs}`"
+    return f"{end.sentence(facts.now, facts.tz)}{outlook}"
+
+
+def _rollback_from_talos(facts: _RecordedFacts, subject: Any, rollback: RollbackOutlook) -> str:
+    if why := _why_no_rollback(facts, rollback):
+        return why
+    command = "`migrate rollback all`" if rollback.way is Way.WITH_ALL else _command(subject)
+    if rollback.way is Way.IF_VOLUMES_EXIST:
+        command += " if K3s has its volumes"
     guarantee, volumes = facts.past.moves[-1].guarantee, facts.past.moves[-1].found.get("volumes")
     # Only RBD has a check of its clients. CephFS and shares have the same files on both clusters.
     has_only_files = guarantee.get("data") == "same-volume" and volumes and not any(volume.get("image") for volume in volumes)
     data = "same-files" if has_only_files else str(guarantee.get("data"))
     same = {"same-volume": "same RBD image", "same-files": "same files", "copied": "with the files copied back"}.get(data, "")
     if guarantee.get("data") == "none":
-        return f"{_command(subject)}; the app has no data to keep"
+        return f"{command}; the app has no data to keep"
     if not same or guarantee.get("writes") != "kept":
-        return f"{_command(subject)}; it is not known whether writes since the switchover are kept"
+        unknown = "it is not known whether writes since the switchover are kept"
+        return f"{command}; {'what was written on Talos is lost' if guarantee.get('writes') == 'lost' else unknown}"
     if data == "same-volume" and facts.row("one-writer:target") is None:
         return "unknown: no check recorded that Talos uses the same RBD image as K3s"
-    takes = _expected_downtime(outages.last_rollback(facts.past.moves), facts)
-    if end is not None:
-        return f"{_command(subject)}, {same}{takes}. {end.sentence(facts.now, facts.tz)}"
-    return f"{_command(subject)}, {same}{takes}; possible until {end_of_rollbacks(data)}"
+    takes = _expected_downtime(facts)
+    if (end := rollback.end) is not None:
+        return f"{command}, {same}{takes}. {end.sentence(facts.now, facts.tz)}"
+    return f"{command}, {same}{takes}; possible until {end_of_rollbacks(data)}"
 
 
 def _command(subject: Any) -> str:
     return f"`migrate rollback {arguments(subject.id)}`"
 
 
-def _expected_downtime(of_rollback: float | None, facts: _RecordedFacts) -> str:
-    """The end of a sentence about a rollback. It is empty until a downtime of the app has been measured."""
-    if of_rollback:
-        return f", expected downtime about {duration(of_rollback)} (last time)"
-    of_move = outages.last_move(facts.past.moves)
-    return f", expected downtime about {duration(of_move)} (as in its move)" if of_move else ""
+def _expected_downtime(facts: _RecordedFacts) -> str:
+    """The end of a sentence about a rollback. It is empty until something has been measured."""
+    downtime = expected_downtimes(facts.past.moves, facts.past.rows, facts.past.check_records).rollback
+    return "" if downtime.seconds is None else f", expected downtime {downtime}"
 
 
 def _backup(facts: _RecordedFacts) -> str:

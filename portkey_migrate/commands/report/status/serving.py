@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import datetime, tzinfo
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
-from portkey_migrate.core.model.tasks import ADOPTED, ALL_AT_ONCE, FREE_K3S_DISKS, NOWHERE, STOPPED_NODE
+from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.stored_texts import is_inferred
+from portkey_migrate.journal.way_back import K3s, Way, WayBack, way_back
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.guard_file import GuardRecord
@@ -21,42 +23,46 @@ if TYPE_CHECKING:
 class RollbackEnd(NamedTuple):
     at: datetime
     why: str
-    needs: str = ""  # the machine that must be rolled back first; "": a rollback is possible, but can lose data
-    is_final: bool = False  # that machine cannot return to K3s either
+    needs: str = ""  # the machine that the app lacks; "": a rollback is possible, but can lose data
 
     def sentence(self, now: datetime, tz: tzinfo | None) -> str:
         what = "No rollback is possible" if self.needs else "A rollback can lose data"
         return f"{what} since {words.clock(self.at, now, tz)}: {self.why}"
 
 
-def rollback_ends(snapshot: Any, guard: GuardRecord | None) -> dict[str, RollbackEnd]:
-    """By app. `guard`: what `migrate guard` has found."""
-    last, out = last_machine(snapshot), {}
+class RollbackOutlook(NamedTuple):
+    """How an app on Talos can go back, and since when it cannot without loss."""
+
+    way: Way = Way.ALONE
+    end: RollbackEnd | None = None
+
+
+def k3s_of(snapshot: Any) -> K3s:
+    """A machine can join Talos long after it has left K3s."""
+    subjects = [replace(one, since=_left_at(snapshot, one)) if one.kind == "node" else one for one in snapshot.subjects]
+    return K3s.of(subjects, snapshot.erased)
+
+
+def rollbacks(snapshot: Any, guard: GuardRecord | None) -> dict[str, RollbackOutlook]:
+    """By subject. `guard`: what `migrate guard` has found."""
+    k3s = k3s_of(snapshot)
+    out = {}
     for subject in snapshot.subjects:
-        if subject.kind != "app" or subject.serves != "target" or snapshot.means(subject, "one_way") or snapshot.finish:
-            continue
         past = snapshot.past.get(subject.id)  # an app without data has none, but it needs K3s too
-        at, why = guard.why_ended(subject.id, past.moves) if past is not None and guard is not None and not snapshot.untrusted else ("", "")
-        if last is not None and (k3s_is_destroyed(snapshot) or subject.strategy != ALL_AT_ONCE):
-            out[subject.id] = RollbackEnd(_left_at(snapshot, last), f"K3s has ended with {last.name}", last.name, k3s_is_destroyed(snapshot))
-        elif at:
-            out[subject.id] = RollbackEnd(datetime.fromisoformat(at), why)
+        is_closed = bool(snapshot.finish) or snapshot.means(subject, "one_way")
+        answer = way_back(subject, past.check_records if past is not None else (), k3s, is_closed=is_closed)
+        has_end = subject.kind == "app" and subject.serves == "target" and not is_closed
+        out[subject.id] = RollbackOutlook(answer.way, _end(snapshot, subject.id, answer, guard) if has_end else None)
     return out
 
 
-def k3s_is_destroyed(snapshot: Any) -> bool:
-    """Whether the disks of K3s are gone, with which it could start again. That of its last machine is enough, unless all have stopped together."""
-    last = last_machine(snapshot)
-    needed = {node.id for node in snapshot.subjects if last is None or node is last or node.method == STOPPED_NODE}
-    return bool(needed & snapshot.erased) or any(task.method == FREE_K3S_DISKS and snapshot.means(task, "done") for task in snapshot.subjects)
-
-
-def last_machine(snapshot: Any) -> Any | None:
-    """The node with which K3s has ended. None: K3s still has a machine."""
-    machines = [one for one in snapshot.subjects if one.kind == "node" and one.method in ("convert", STOPPED_NODE)]
-    if any(snapshot.means(one, "first") or one.state == "drained" for one in machines):
+def _end(snapshot: Any, app: str, answer: WayBack, guard: GuardRecord | None) -> RollbackEnd | None:
+    if answer.machine is not None:
+        return RollbackEnd(_left_at(snapshot, answer.machine), answer.why, answer.machine.name)
+    if guard is None or snapshot.untrusted or app not in snapshot.past:
         return None
-    return max(machines, key=lambda one: _left_at(snapshot, one), default=None)
+    at, why = guard.why_ended(app, snapshot.past[app].moves)
+    return RollbackEnd(datetime.fromisoformat(at), why) if at else None
 
 
 def source_node(rows: Sequence[Any]) -> str:
@@ -116,20 +122,24 @@ def switch_unconfirmed(moving: OpenTransition | None) -> bool:
     )
 
 
-def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransition | None, end: RollbackEnd | None) -> str:
+#: Scripts read these as `back` in JSON.
+_NOTES = {
+    Way.CLOSED: "not possible",
+    Way.DESTROYED: "not possible",
+    Way.WITH_ALL: "with migrate rollback all",
+    Way.AFTER_MACHINE: "after {machine} is rolled back",
+    Way.BY_HAND: "by hand",
+    Way.IF_VOLUMES_EXIST: "if K3s has its volumes",
+    Way.ALONE: "with migrate rollback",
+}
+
+
+def rollback_note(snapshot: Any, subject: Any, serves: str, moving: OpenTransition | None, rollback: RollbackOutlook) -> str:
     """How the app can be rolled back. It says nothing about data, because that needs a recorded check."""
     if moving is not None and moving.transition.direction == "back":
         return "a rollback has begun"
-    if snapshot.means(subject, "one_way") or snapshot.finish:
-        return "not possible"
-    if serves == "Talos":
-        how = "with migrate rollback all" if subject.strategy == ALL_AT_ONCE else "with migrate rollback"
-        how = "by hand" if subject.method == ADOPTED else how
-        how = f"after {end.needs} is rolled back" if end is not None and end.needs else how
-        if k3s_is_destroyed(snapshot) and (subject.strategy == ALL_AT_ONCE or last_machine(snapshot) is not None):
-            return "not possible"
-        # A machine is erased only after the commit of each app that had data on it.
-        return "if K3s has its volumes" if snapshot.erased and (subject.method, subject.state) == ("copy", "committed") else how
+    if serves == "Talos" or rollback.way is Way.CLOSED:
+        return _NOTES[rollback.way].format(machine=rollback.end.needs if rollback.end else "")
     if moving is None:
         return "" if snapshot.means(subject, "first") else "still on K3s"
     return "with migrate rollback" if moving.transition.outcome == "parked" else "automatic if a step fails"

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.status import app_facts, next_commands, serving
-from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackEnd
+from portkey_migrate.commands.report.status.serving import OpenTransition, RollbackOutlook
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus, waiting_apps
 from portkey_migrate.core import soaks
 from portkey_migrate.core.hints import arguments
@@ -45,8 +45,8 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     moving = {move.transition.subject: OpenTransition(move.transition, move.rows) for move in snapshot.open}
     last = {subject: move.transition for subject, move in snapshot.last.items()}
     known = {one.id: _MovesOfSubject(moving.get(one.id), last.get(one.id), snapshot.past.get(one.id)) for one in snapshot.subjects}
-    ends = serving.rollback_ends(snapshot, guard)
-    statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, ends.get(subject.id)) for subject in snapshot.subjects]
+    rollbacks = serving.rollbacks(snapshot, guard)
+    statuses = [_subject_status(snapshot, subject, known[subject.id], now, tz, rollbacks[subject.id]) for subject in snapshot.subjects]
     statuses = [_with_trial(status, snapshot.trials.get(status.subject), now, tz) for status in statuses]
     serving_: dict[str, int] = Counter()
     for serves, states in snapshot.serving.items():
@@ -138,7 +138,9 @@ class _MovesOfSubject(NamedTuple):
         return [one for one in (self.last, self.moving.transition if self.moving else None) if one is not None]
 
 
-def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: datetime, tz: tzinfo | None, end: RollbackEnd | None) -> SubjectStatus:
+def _subject_status(
+    snapshot: Any, subject: Any, known: _MovesOfSubject, now: datetime, tz: tzinfo | None, rollback: RollbackOutlook
+) -> SubjectStatus:
     moving, last, is_app = known.moving, known.last, subject.kind == "app"
     since, seconds = serving.outage(known.moves(), now)
     serves = "nobody" if since is not None else serving.CLUSTERS.get(subject.serves, "unknown") if is_app else ""
@@ -150,7 +152,7 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         serves=serves,
         confirmed=not serving.switch_unconfirmed(moving),
         down=f"{'' if since else 'was '}{words.outage(seconds, subject.outage)}" if seconds or since else "",
-        back=serving.rollback_note(snapshot, subject, serves, moving, end) if is_app else "",
+        back=serving.rollback_note(snapshot, subject, serves, moving, rollback) if is_app else "",
         note=_refused(refused_by, now, tz) if refused_by else _note(subject, moving, last, now, tz),
         method=subject.method,
         strategy=subject.strategy,
@@ -161,13 +163,13 @@ def _subject_status(snapshot: Any, subject: Any, known: _MovesOfSubject, now: da
         down_seconds=seconds,
         budget=subject.outage,
         waits_for_talos=since is not None and moving is None and waits_for_talos(subject.state, subject.strategy),
-        facts=app_facts.collect(snapshot, subject, moving, serves, now, tz, end),
+        facts=app_facts.collect(snapshot, subject, moving, serves, now, tz, rollback),
         fixes=tuple(line for record in refused_by for line in record.result.fixes),
         prepared=snapshot.means(subject, "prepared"),
         soaks=subject.gate == "soak" and subject.soak_until is not None and subject.soak_until > now,
         refused=bool(refused_by) or (moving is None and last is not None and last.outcome == "blocked"),
         routed=serving.CLUSTERS.get(subject.serves, "unknown") if is_app else "",
-        rollback_end=end,
+        rollback_end=rollback.end,
         first=next(iter(snapshot.plan.get("kinds", {}).get(subject.kind, {}).get("first", ())), ""),
     )
 
@@ -325,11 +327,11 @@ def _end_of_k3s(snapshot: Any) -> list[str]:
         forgotten = [one.name for one in snapshot.subjects if one.serves == NOWHERE]
         ended = f"The migration is {'finished' if snapshot.finish == 'done' else 'being finished'}: nothing can be rolled back to K3s."
         return [ended, *([f"Forgotten: {listed(forgotten)}."] if forgotten else [])]
-    if snapshot.may_be_erased and not serving.k3s_is_destroyed(snapshot):
+    k3s = serving.k3s_of(snapshot)
+    if snapshot.may_be_erased and not k3s.is_destroyed:
         return [f"Talos may have erased K3s on {listed(sorted(snapshot.may_be_erased))}. A rollback needs the old system to start."]
-    last = serving.last_machine(snapshot)
-    if last is None:
+    if k3s.last is None:
         return []
-    if serving.k3s_is_destroyed(snapshot):
+    if k3s.is_destroyed:
         return ["K3s has ended and its disks are destroyed: nothing can be rolled back to K3s."]
-    return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {arguments(last.id)}`."]
+    return [f"K3s has ended. To roll an app back, first start K3s again: `migrate rollback {arguments(k3s.last.id)}`."]

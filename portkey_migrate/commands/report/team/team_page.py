@@ -13,14 +13,17 @@ from portkey_migrate.commands.report.drawing import words
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
 from portkey_migrate.commands.report.plan import plan_items
 from portkey_migrate.commands.report.status import status_page
+from portkey_migrate.commands.report.status.serving import k3s_of
 from portkey_migrate.commands.report.status.status import Report, SubjectStatus
 from portkey_migrate.commands.report.team import user_notices
 from portkey_migrate.commands.report.team.user_notices import UserNotices
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.text import duration
 from portkey_migrate.journal import outages
+from portkey_migrate.journal.way_back import K3s
 from portkey_migrate.moves.kinds import lifecycle
 
 if TYPE_CHECKING:
@@ -255,9 +258,7 @@ def build(
         known = report._replace(apps=_with_planned(report.apps, plan, "app"), phases=_with_planned(report.phases, plan, "phase"))
         nodes = _with_planned(nodes, plan, "node")
     last = _last_k3s_node(plan, nodes) if plan is not None else None
-    if last is not None and last.symbol != "○" and not (has_ended or _k3s_is_destroyed(known)):
-        back = f"after {last.name} is rolled back"
-        known = known._replace(apps=[app._replace(back=back) if app.serves == "Talos" else app for app in known.apps])
+    k3s = k3s_of(snapshot) if snapshot is not None else K3s.of((), frozenset())
     found = rules.warnings(plan) if plan is not None else []
     return TeamPage(
         report=report,
@@ -267,7 +268,7 @@ def build(
         nodes=tuple(nodes),
         serving={cluster: names for cluster in CLUSTERS if (names := tuple(app.name for app in known.apps if app.serves == cluster))},
         timeline=build_timeline(_by_phase(known.phases, [*nodes, *known.apps]), moves, now, tz),
-        rollback=(*_rollback(known, last, plan, has_ended=has_ended), *_data_loss(known, now, tz)),
+        rollback=(*_rollback(known, k3s, last, plan, has_ended=has_ended), *_exceptions(known, k3s, now, tz)),
         accepted=[warning for warning in found if warning.reason],
         open_warnings=sum(not warning.reason for warning in found) if plan is not None else None,
         plan_error=plan_error,
@@ -304,29 +305,32 @@ def _phases(report: Report, plan: Plan | None, snapshot: Snapshot | None) -> lis
     return [PhaseProgress(phase, goals.get(phase.name, ""), sum(of_items), len(of_items)) for phase, of_items in reached]
 
 
-def _rollback(report: Report, last: SubjectStatus | None, plan: Plan | None, *, has_ended: bool) -> list[str]:
+def _rollback(report: Report, k3s: K3s, last: SubjectStatus | None, plan: Plan | None, *, has_ended: bool) -> list[str]:
     """Until when apps can be rolled back. They need a machine that runs K3s, so the last one that leaves it is the limit."""
     if has_ended:
         return ["No app can be rolled back, because `migrate finish` has ended the migration."]
     if all(app.serves != "Talos" for app in report.apps):
         return ["No app runs on Talos yet."]
-    if _k3s_is_destroyed(report):
+    if k3s.is_destroyed:
         return ["No app can be rolled back, because the disks of K3s are destroyed."]
+    return _limit_of_rollbacks(report, k3s, last, plan)
+
+
+def _limit_of_rollbacks(report: Report, k3s: K3s, last: SubjectStatus | None, plan: Plan | None) -> list[str]:
+    """`last`: the machine that the plan converts last."""
+    if any(app.strategy == ALL_AT_ONCE for app in report.apps):
+        return ["Apps can be rolled back only together with all machines: `migrate rollback all`."]
+    if k3s.last is not None:
+        return [f"No app can be rolled back now, because {k3s.last.name} was the last node of K3s. Roll back {k3s.last.name} first."]
     if last is None:
         why = "the plan does not name every machine of K3s" if plan is not None else "the plan cannot be read"
         return [f"It is unknown until when apps can be rolled back, because {why}."]
-    if last.symbol != "○":
-        return [f"No app can be rolled back now, because {last.name} was the last node of K3s. Roll back {last.name} first."]
     return [f"Apps can be rolled back until {last.name}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
 
 
-def _k3s_is_destroyed(report: Report) -> bool:
-    return any(app.rollback_end is not None and app.rollback_end.is_final for app in report.apps)
-
-
-def _data_loss(report: Report, now: datetime, tz: tzinfo | None) -> list[str]:
-    """The apps that can be rolled back, but not without risk."""
-    return [f"{app.rollback_end.sentence(now, tz)}." for app in report.apps if app.rollback_end is not None and not app.rollback_end.needs]
+def _exceptions(report: Report, k3s: K3s, now: datetime, tz: tzinfo | None) -> list[str]:
+    """The apps that cannot be rolled back, or not without risk, for a reason of their own."""
+    return [f"{app.rollback_end.sentence(now, tz)}." for app in report.apps if app.rollback_end is not None and app.rollback_end.why != k3s.end]
 
 
 def _last_k3s_node(plan: Plan, nodes: Sequence[SubjectStatus]) -> SubjectStatus | None:

@@ -1,0 +1,96 @@
+"""Chooses the downtime that questions and screens announce for an app.
+
+The first source that exists decides:
+
+    for a move        the longer one of its last move and of the estimate, which knows today's data (`data/downtime.py`)
+    for a rollback    its last rollback, its last move, the estimate
+
+An earlier downtime counts only if one command has begun and ended it as planned. Any other has the length of a fault, or of the operator's absence.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from datetime import datetime
+from typing import NamedTuple
+
+from portkey_migrate.core.model.effects import INTERRUPTED, LOST_COMPUTER
+from portkey_migrate.core.model.results import EXPECTED_DOWNTIME, ok
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.text import duration
+from portkey_migrate.journal.outages import Outage, outages
+from portkey_migrate.journal.rows import CheckRecord, Row, Transition
+
+_STEP = 5  # seconds; one measurement does not allow more precision
+_EXACT_BELOW = 20  # seconds; such a step would nearly double a short downtime
+
+
+class Downtime(NamedTuple):
+    """An expected downtime with its basis."""
+
+    seconds: float | None = None  # None: nothing was measured
+    basis: str = ""
+
+    def __str__(self) -> str:
+        return "not measured yet" if self.seconds is None else f"about {rounded(self.seconds)} ({self.basis})"
+
+
+class Downtimes(NamedTuple):
+    """What to expect of an app in each direction."""
+
+    move: Downtime = Downtime()
+    rollback: Downtime = Downtime()
+
+
+def expected_downtimes(transitions: Sequence[Transition], rows: Iterable[Row], records: Sequence[CheckRecord]) -> Downtimes:
+    """The table above, for the history of one app."""
+    measured: dict[str, float] = {}
+    for outage in outages(transitions):
+        if _went_as_planned(outage, transitions, records):
+            measured[outage.began.direction] = outage.seconds()
+    move = _newest_estimate(rows, records)
+    rollback = Downtime(move.seconds, "estimate")
+    if "forward" in measured:
+        rollback = Downtime(measured["forward"], "as in its move")
+        if measured["forward"] >= (move.seconds or 0.0):
+            move = Downtime(measured["forward"], "as in its last move")
+    if "back" in measured:
+        rollback = Downtime(measured["back"], "last time")
+    return Downtimes(move, rollback)
+
+
+def interruption(transition: Transition, now: datetime) -> CheckRecord:
+    """The record of a command that finds its app down."""
+    result = ok("an earlier command has begun this downtime")
+    return CheckRecord(transition.subject, "downtime-was-interrupted", result, now, transition.id, data={"effect": INTERRUPTED})
+
+
+def rounded(seconds: float) -> str:
+    """A duration in whole seconds. A longer one is rounded up to five."""
+    whole = max(round(seconds), 1)
+    return duration(whole if whole < _EXACT_BELOW else math.ceil(whole / _STEP) * _STEP)
+
+
+def _went_as_planned(outage: Outage, transitions: Sequence[Transition], records: Sequence[CheckRecord]) -> bool:
+    """The end of an outage is stored with its start, so only the times show which transitions have run meanwhile."""
+    first: Transition = outage.began
+    if outage.until is None or first.strategy != ROLLING or first.who == LOST_COMPUTER:
+        return False
+    if any(record.data.get("effect") == INTERRUPTED and outage.since <= record.at <= outage.until for record in records):
+        return False
+    later = [move for move in transitions if move.id > first.id and move.begun < outage.until]
+    last = later[-1] if later else first
+    if first.direction == "back":
+        return last is first and first.purpose is None and not first.by_itself
+    return last.reaches == "routed" and last.outcome == "done"
+
+
+def _newest_estimate(rows: Iterable[Row], records: Sequence[CheckRecord]) -> Downtime:
+    results = [(record.at, record.result) for record in records]
+    results += [(row.done_at, row.result) for row in rows if row.done_at is not None and row.result is not None]
+    estimates = {at: result.values for at, result in results if EXPECTED_DOWNTIME in result.values}
+    if not estimates:
+        return Downtime()
+    newest = estimates[max(estimates)]
+    return Downtime(float(newest["value"]), f"estimate: {newest[EXPECTED_DOWNTIME]}")

@@ -280,11 +280,12 @@ def _last_moves(db: sqlite3.Connection, subjects: Sequence[str]) -> dict[str, Mo
 
 
 def _past(db: sqlite3.Connection, subject: str) -> Past:
-    """Reads only rows with an effect, an estimate, the limit of a wait, or a look at kept files: about 30 of the 150 rows of a committed app."""
+    """Reads only rows with an effect, an estimate, figures of waits, or a look at kept files: about 30 of the 150 rows of a committed app."""
     moves = select(db, Transition, "WHERE subject = ? ORDER BY id", (subject,))
     is_wanted = """instr(item, '"effect"') OR instr(item, '"lead-back"') OR name GLOB 'copy-restore:*' OR name GLOB 'copy-timed:*'"""
     has_estimate = f"instr(result, '{EXPECTED_DOWNTIME}')"
-    with_effect = f'WHERE "transition" = ? AND done_at IS NOT NULL AND ({is_wanted} OR {has_estimate}) ORDER BY n'
+    has_count = "name GLOB 'count-connections:*'"
+    with_effect = f'WHERE "transition" = ? AND done_at IS NOT NULL AND ({is_wanted} OR {has_estimate} OR {has_count}) ORDER BY n'
     rows = [row for move in moves for row in select(db, Row, with_effect, (move.id,))]
     return Past(moves, rows, select(db, CheckRecord, """WHERE subject = ? AND instr(data, '"effect":"') ORDER BY id""", (subject,)))
 

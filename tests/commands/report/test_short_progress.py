@@ -35,6 +35,10 @@ APP = "app/vaultwarden"
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)
 CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
 DNS = "users pass the relay on K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
+RESULTS = {
+    "names-lead-to-the-app": {"verdict": "warn", "why": DNS},
+    "count-connections": {"why": "142 connections waited, the longest 29s; 0 given up"},
+}
 #: The command that was typed, and the two lines of its result.
 AROUND = 3
 MEASURED = Downtimes(Downtime(33.2, "estimate: stop 5s, copy 1.2s, start 27s"), Downtime(33.2, "estimate"))
@@ -73,7 +77,7 @@ def screen_of(name, direction, states):
             if method.outage_states and state != "prepared" and direction == "forward" and effect_of(item) == "blocks-starts:source":
                 is_down, lines = True, lines + row(progress, item) + progress.lines({"event": "down", **outage})
                 continue
-            lines += row(progress, item, **({"verdict": "warn", "why": DNS} if item.name == "names-lead-to-the-app" else {}))
+            lines += row(progress, item, **RESULTS.get(item.name.partition(":")[0], {}))
             if isinstance(item, Confirm):
                 question = question_page(f"{fill_in(item.question, MEASURED, method)} [y/N] ", 80)
                 lines += [*progress.before_question(), *formats.render(question, "table", Terminal(80)).splitlines()]
@@ -166,7 +170,7 @@ def test_result_counts_the_subjects_that_have_reached_the_same_state():
 @pytest.mark.parametrize(
     ("seconds", "wait", "said"),
     [
-        (7.0, 30.0, ["is up again after 7s; requests probably only waited"]),
+        (7.0, 30.0, ["is up again after 7s"]),
         (31.0, 30.0, ["is up again after 31s", "That is over connection-wait (30s): requests may have failed"]),
         (7.0, 0.0, ["is up again after 7s"]),
     ],
@@ -179,7 +183,13 @@ def test_end_of_a_downtime_says_what_new_connections_felt(seconds, wait, said):
 
 def test_pipe_does_not_claim_how_long_requests_have_waited():
     lines = Progress(UTC).lines({"event": "up", "subject": APP, "for": 7.0, "wait": 30.0})
-    assert lines[-1] == "  ▏ That is within connection-wait (30s): requests probably only waited."
+    assert lines[-1] == "  ▏ Was down 7s. Up again."
+
+
+@pytest.mark.parametrize(("verdict", "mark"), [("ok", "▏"), ("warn", "!")])
+def test_count_of_connections_has_a_line(verdict, mark):
+    event = {"event": "step", "subject": "app/wiki", "name": "count-connections:target/wiki/wiki", "verdict": verdict, "why": "3 waited", "took": 3.0}
+    assert ShortProgress(UTC).lines(event) == [f"{mark} wiki  3 waited"]
 
 
 def test_times_go_on_between_two_events():

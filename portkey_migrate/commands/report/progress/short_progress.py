@@ -162,7 +162,9 @@ class ShortProgress:
         subject.down = None
         seconds = float(event["for"])
         lines = [f"is up again after {words.outage(seconds, subject.limit)}", *words.over_the_wait(seconds, event.get("wait", 0.0))]
-        return [*self._finished(subject), *(f"▏ {subject.name}  {line}" for line in lines)]
+        is_switch = subject.title.startswith("Switch users")  # this line stands for it, so that a cutover fits on one screen
+        finished = self._finished(subject)
+        return [*([] if is_switch else finished), *(f"▏ {subject.name}  {line}" for line in lines)]
 
     # ---- lines ----
 

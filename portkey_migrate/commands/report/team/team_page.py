@@ -22,7 +22,7 @@ from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.plan import rules
 from portkey_migrate.core.text import duration
-from portkey_migrate.journal import outages
+from portkey_migrate.journal import outages, waits
 from portkey_migrate.journal.way_back import K3s
 from portkey_migrate.moves.kinds import lifecycle
 
@@ -196,6 +196,8 @@ class TeamPage(NamedTuple):
 
     def _for_the_team(self) -> list[Block]:
         out: list[Block] = [Line(), *(Line(sentence) for sentence in self.rollback)]
+        for app in self.apps:
+            out += [Line(f"Last downtime of {app.name}: {text}.") for topic, text in app.facts if topic == waits.TOPIC]
         if self.plan_error:
             out.append(Line(self.plan_error))
         return [*out, *(Line(f"Accepted warning {warning.rule} ({warning.reason}): {warning.message}") for warning in self.accepted)]

@@ -51,6 +51,7 @@ from portkey_migrate.journal.rows import (
 )
 from portkey_migrate.journal.seal import Seal, verified_seal
 from portkey_migrate.journal.seeding import Lifecycles, Seeding
+from portkey_migrate.journal.stored_texts import lacks_checks
 
 
 def create_journal(path: Path, world: str, ids: Ids) -> None:
@@ -436,13 +437,15 @@ class Journal(Queries):
         with file.writing(path := state_files.page_of(self.state, subject_id)):
             path.unlink(missing_ok=True)
 
-    def subjects_with_unsigned_runbook(self) -> list[Subject]:
-        """Those whose runbook this journal's key has not signed: it is from before `migrate trust`, or another program has changed it."""
-        seal, folder = self._commits.seal, self.state / "undo"
-        if seal is None or not folder.is_dir():
-            return []
-        unsigned = {page for page in folder.glob("*.md") if not seal.has_signed(state_files.read(page).decode(errors="replace"))}
-        return [subject for subject in self.subjects() if state_files.page_of(self.state, subject.id) in unsigned] if unsigned else []
+    def subjects_with_outdated_runbook(self) -> list[Subject]:
+        """Those whose runbook lacks the checks, or the signature: it is from before `migrate trust`, or another program has changed it."""
+        seal = self._commits.seal
+        outdated = set()
+        for page in (self.state / "undo").glob("*.md"):
+            text = state_files.read(page).decode(errors="replace")
+            if lacks_checks(text) or (seal is not None and not seal.has_signed(text)):
+                outdated.add(page)
+        return [subject for subject in self.subjects() if state_files.page_of(self.state, subject.id) in outdated] if outdated else []
 
     # ---- internal ----
 

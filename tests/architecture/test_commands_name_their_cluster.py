@@ -19,8 +19,8 @@ EXCEPTIONS = (
     "--context ADMIN_CONTEXT",  # `migrate` does not know the context of the administrator
     "--kubeconfig {} --context source",  # the lab
 )
-#: Systems have no `Context`, and ask the cluster how a command begins.
-MAY_ASK_THE_CLUSTER = ("systems/kube/clients.py", "commands/session/connections.py", "data/copy/copies.py")
+#: Systems and runbooks have no `Context`, and ask the cluster how a command begins.
+MAY_ASK_THE_CLUSTER = ("systems/kube/clients.py", "commands/session/connections.py", "data/copy/copies.py", "moves/rollback/runbook_script.py")
 
 
 def text_of(node):

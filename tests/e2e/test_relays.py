@@ -1,8 +1,7 @@
 """Both clusters lead to an app wherever it runs, and a rollback leaves nothing of its relays."""
 
-import subprocess
-
 from tests.e2e.judge.users import ask
+from tests.e2e.runbook import follow_runbook
 from tests.e2e.site.waiting import wait_for
 
 NOTES, BLOG, BOARD = (f"http://{app}.home.arpa/" for app in ("notes", "blog", "board"))
@@ -11,12 +10,6 @@ RELAYS = "--selector=portkey-migrate.io/relay"
 
 def served_through_both(case, url):
     return [ask("GET", url, at=cluster.machine.address).node for cluster in case.clusters]
-
-
-def follow_runbook(case, app):
-    (runbook,) = (case.folder / "state" / "undo").glob(f"*{app}*.md")
-    for commands in runbook.read_text().split("```")[1::2]:
-        subprocess.run(["sh", "-ec", commands], env=case.environment, check=True)
 
 
 def test_apps_are_reached_through_both_clusters_in_each_state(case):

@@ -9,7 +9,12 @@ from portkey_migrate.commands.report.drawing.pages import Block, Command, Line, 
 from portkey_migrate.core.errors import UnsafeFile
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.journal import file, seal, state_files
-from portkey_migrate.journal.stored_texts import leads_to_planned
+from portkey_migrate.journal.stored_texts import lacks_checks, leads_to_planned
+
+_OUTDATED = (
+    "Warning: an earlier release has written {name}. Its commands neither wait for Pods to end nor stop at a wrong checksum. "
+    "The next `advance` or `rollback` writes it again."
+)
 
 
 class RollbackRunbooks(NamedTuple):
@@ -51,6 +56,7 @@ class RollbackRunbooks(NamedTuple):
         to_planned = any(leads_to_planned(text) for _, text in self.pages)
         return [
             *(Verbatim(tuple(text.splitlines()), "text") for _, text in self.pages),
+            *(Line(_OUTDATED.format(name=name)) for name, text in self.pages if lacks_checks(text)),
             Line(),
             Command(
                 f"migrate rollback {typed} --to planned" if to_planned else f"migrate rollback {typed}",

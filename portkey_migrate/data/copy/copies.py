@@ -151,8 +151,11 @@ class Copies(HelperPods):
             names = grouped(((ref.system, ref.kind.lower()), ref.name) for ref in copy.helpers(change.ref.kind))
             return [[*kubectl[side], "delete", kind, *of_kind, "--ignore-not-found"] for (side, kind), of_kind in names.items()]
         image, has_earlier_fence = change.sent_only.get("image", DEFAULT_IMAGES[COPY_IMAGE]), HAS_EARLIER_FENCE in change.sent_only
-        sender, receiver = kubectl[copy.sender], kubectl[copy.receiver]
-        return list(copy_pods.commands_by_hand(copy.helper, copy.claim, image, sender, receiver, has_earlier_fence=has_earlier_fence))
+        commands: list[Sequence[str]] = []
+        for side in (copy.sender, copy.receiver):
+            place = change.sent_only.get(side) or {}
+            commands += copy_pods.start_by_hand(copy.helper, copy.claim, image, kubectl[side], place, has_earlier_fence=has_earlier_fence)
+        return commands
 
     def send(self, change: Change, observed: Observation, token: str) -> str:
         copy = Pass.of(change.ref)

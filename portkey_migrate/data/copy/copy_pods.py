@@ -12,7 +12,6 @@ from portkey_migrate.core.cluster.names import COPY_LABEL, FENCE, MADE_BY, WITHO
 from portkey_migrate.core.model import Fields, escape_key, unflatten, value_at
 from portkey_migrate.data.copy.store import PREFERRED, REQUIRED
 from portkey_migrate.data.copy.volume_copy import ENVIRONMENT
-from portkey_migrate.data.copy.volume_copy.tree import KEPT
 
 CONTAINER = "copy"
 KEPT_IN = "/kept"  # where a receiver has the claim that `keep-replaced-in` names
@@ -113,41 +112,16 @@ def deletion_of_kept(kept: str) -> list[str]:
     return ["sh", "-c", f'[ -e "$0" ] || exit 0; [ ! -L "$0" ] && cd "$0" && rm -rf -- {names} && {{ rmdir "$0" 2>/dev/null || true; }}', top]
 
 
-def commands_by_hand(
-    helper: str, claim: str, image: str, sender: Sequence[str], receiver: Sequence[str], *, has_earlier_fence: bool
-) -> Iterator[Sequence[str]]:
-    """Copies the files while the app is stopped on both clusters. The checksums show whether `kubectl exec` has lost the end of the archive.
-
-    The earlier files of the receiver go to the operator's computer, where no app reads them.
-    `sender` and `receiver`: how a kubectl command for that side begins.
-    """
-    pod, archive = f"{helper}-by-hand", f"{claim}.tar"
-    for kubectl in (sender, receiver):
-        yield [*kubectl, "delete", "pod", helper, "--ignore-not-found"]  # of a copy that `migrate` has begun
-        if has_earlier_fence:
-            yield [*kubectl, "patch", "resourcequota", FENCE, "--type=merge", "-p", json.dumps(unflatten(WITHOUT_HELPER_PODS), separators=(",", ":"))]
-        yield [*kubectl, *run_by_hand(pod, claim, image, ["sleep", "86400"], {})]
-        yield [*kubectl, "wait", "--for=condition=Ready", f"pod/{pod}", "--timeout=5m"]
-    read, write = shlex.join([*sender, "exec", pod, "--"]), shlex.join([*receiver, "exec", "-i", pod, "--"])
-    yield ["sh", "-c", f"{read} tar -C /volume -cf - . > {shlex.quote(archive)}"]
-    yield [*sender, "exec", pod, "--", "sh", "-c", "tar -C /volume -cf - . | sha256sum"]
-    yield ["openssl", "dgst", "-sha256", "-r", archive]  # continue only if both are equal; not every Mac has sha256sum
-    yield ["sh", "-c", f"{write} sh -c 'cat > /tmp/archive && sha256sum /tmp/archive' < {shlex.quote(archive)}"]  # and this one too
-    yield ["sh", "-ec", _replacement_by_hand(claim, shlex.join([*receiver, "exec", pod, "--"]))]
-    for kubectl in (sender, receiver):
-        yield [*kubectl, "delete", "pod", pod, "--wait"]
+def name_by_hand(helper: str) -> str:
+    return f"{helper}-by-hand"
 
 
-def _replacement_by_hand(claim: str, in_pod: str) -> str:
-    """A script that deletes the files of a volume only when this computer has them whole, and then unpacks the new ones."""
-    replace = f"find /volume -mindepth 1 -maxdepth 1 ! -name {KEPT}\\* -exec rm -rf {{}} + && tar -C /volume -xpf /tmp/archive && sync"
-    lines = (
-        f"umask 077; set -C; old={claim}-replaced-$(date +%s).tar",
-        f"{in_pod} tar -C /volume -cSf - . > $old",
-        "sync",
-        "here=$(openssl dgst -sha256 -r $old)",
-        f'there=$({in_pod} sh -c "tar -C /volume -cSf - . | sha256sum")',
-        '[ "${here%% *}" = "${there%% *}" ] || { echo "$old is incomplete, so repeat this command" >&2; exit 1; }',
-        f'{in_pod} sh -c "{replace}"',
-    )
-    return "; ".join(lines)
+def start_by_hand(helper: str, claim: str, image: str, kubectl: Sequence[str], place: Fields, *, has_earlier_fence: bool) -> Iterator[Sequence[str]]:
+    """Starts the Pod in which the script of a runbook reads or writes a volume. `kubectl`: how a command for that side begins."""
+    pod = name_by_hand(helper)
+    yield [*kubectl, "delete", "pod", helper, pod, "--ignore-not-found"]  # of a copy that `migrate` or the operator has begun
+    if has_earlier_fence:
+        yield [*kubectl, "patch", "resourcequota", FENCE, "--type=merge", "-p", json.dumps(unflatten(WITHOUT_HELPER_PODS), separators=(",", ":"))]
+    node = {key: place[key] for key in ("affinity", "nodeSelector", "tolerations") if key in place}
+    yield [*kubectl, *run_by_hand(pod, claim, image, ["sleep", str(DEADLINE)], {"terminationGracePeriodSeconds": 1, **node})]
+    yield [*kubectl, "wait", "--for=condition=Ready", f"pod/{pod}", "--timeout=5m"]

@@ -33,7 +33,7 @@ from portkey_migrate.data.copy.copies import (
     Pass,
     copies_of,
 )
-from portkey_migrate.data.copy.copy_pods import STORED_IN
+from portkey_migrate.data.copy.copy_pods import STORED_IN, name_by_hand
 from portkey_migrate.data.copy.kept_files import KeptFiles
 from portkey_migrate.data.copy.store import CLAIM, IF_IT_EXISTS, PREFERRED, REQUIRED, folders_of_app, store_of
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
@@ -150,19 +150,26 @@ class CopyVolume(_OfPass):
         if not self.copies_back:
             has_own_files = context.migration.target_has_writes() or (context.inventory is not None and context.inventory.installed)
             return {**({"mark": context.key} if self.copy == LAST else {}), **({"keep": context.key} if has_own_files else {})}
-        filled = context.changes.get(f"copy-{LAST}:source/{self.label}")
-        has_mark = filled is not None and ("request" in filled.sent_only or "--mark" in filled.sent_only.get("options", ()))
-        mark = (filled.after or {})[MADE_BY_FIELD] if filled is not None and has_mark else ""
         # Without a pass before the downtime, no checksums are known, and reading all files would take as long as the first copy.
         is_only_pass = self.copy == LAST and f"copy-{AGAIN}:target/{self.label}" not in context.changes
         result = context.results.get(f"copy-{LAST}:source/{self.label}")
         return {
             "keep": context.key,
-            "expect": mark,
+            "expect": self.expected_mark(context.changes),
             **({"witnesses": result.values["witnesses"]} if result is not None and "witnesses" in result.values else {}),
             **({"since_mark": True} if is_only_pass else {}),
             **({"discard": True} if self.overwrites else {}),
         }
+
+    def expected_mark(self, recorded_changes: Mapping[str, Change]) -> str:
+        """The mark that the move has left in the volume of Talos; "" if its release left none."""
+        filled = recorded_changes.get(f"copy-{LAST}:source/{self.label}")
+        has_mark = filled is not None and ("request" in filled.sent_only or "--mark" in filled.sent_only.get("options", ()))
+        return str((filled.after or {})[MADE_BY_FIELD]) if filled is not None and has_mark else ""
+
+    @property
+    def pod_by_hand(self) -> str:
+        return name_by_hand(self._pass.helper)
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         """An app can write from its start, before any user reaches it: for example a worker that fetches mail."""
@@ -191,7 +198,12 @@ class CopyVolume(_OfPass):
         has_quota = any((change.ref.kind, change.ref.name) == ("ResourceQuota", FENCE) for change in recorded_changes.values())
         filled = recorded_changes.get(f"copy-{LAST}:source/{self.label}")
         image = {"image": filled.sent_only["image"]} if filled is not None and "image" in filled.sent_only else {}
-        sent = {**image, **({HAS_EARLIER_FENCE: True} if has_quota else {})}
+        sent: dict[str, Any] = {**image, **({HAS_EARLIER_FENCE: True} if has_quota else {})}
+        if first := recorded_changes.get(f"copy-{FIRST}:source/{self.label}"):
+            sent["target"] = first.sent_only.get("target")
+        again = recorded_changes.get(f"copy-{AGAIN}:source/{self.label}")
+        if again is not None and not again.sent_only.get("idle"):  # as in `_earlier_node`: on another node, a hostPath is another folder
+            sent["source"] = again.sent_only.get("source")
         return Change(self._pass.ref, None, {MADE_BY_FIELD: "by-hand"}, sent) if self.copy == LAST else None
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:

@@ -239,8 +239,8 @@ class Execution:
         changes = {row.name: row.change for _, row in started_rows if row.change is not None}
         command = f"migrate rollback {arguments(subject.id)}" + (f" --to {to_state}" if to_state == life.first else "")
         written = [undos.row_for_runbook(self.subjects.journal, row) for row in rows]
-        page = runbook.text(subject.id, to_state, command, written, changes, self.subjects.connect()[0], self.subjects.journal.world)
-        self.subjects.journal.write_runbook(subject.id, page)
+        page = runbook.Runbook(subject.id, written, changes, self.subjects.connect()[0], self.subjects.inventory(subject))
+        self.subjects.journal.write_runbook(subject.id, page.text(to_state, command, self.subjects.journal.world))
 
 
 def resumed_event(transition: Transition, rows: Sequence[Row]) -> events.Resumed:

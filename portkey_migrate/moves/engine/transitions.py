@@ -45,6 +45,7 @@ from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.trial_run import TrialRun
 from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
+from portkey_migrate.moves.rollback.copies_back import copy_back
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns
@@ -392,10 +393,15 @@ class Transitions:
         """Completes the rollback that an operator has begun by hand."""
         life = self.subjects.lifecycle(subject)
         back = Continue(life, subject, life.rollback_state, self.execution, self._park_rollback, f"{name} was undone outside of `migrate`")
+        if (needs := self.execution.rollback_needs(subject)) is not None:
+            needs.refuse_copy_over_newer_files(back.rows()[0])
         back.fire()
         return self._rolled_back(subject.id, back.transition)
 
     def _resume_rollback(self, subject: Subject, back: Transition) -> Transition:
+        copies_left = [row for row in self.subjects.journal.rows(back.id) if row.done_at is None and copy_back(row)]
+        if copies_left and (needs := self.execution.rollback_needs(subject)) is not None:
+            needs.refuse_copy_over_newer_files(copies_left)
         ResumeRollback(self.subjects.lifecycle(subject), subject, back.reaches, self.execution, self._park_rollback, back.why, back).fire()
         return back
 
@@ -437,8 +443,8 @@ class Transitions:
         return way_back(moved, journal.check_records(app.id), k3s, is_closed=is_closed).way is Way.ALONE
 
     def renew_runbooks(self) -> None:
-        """Replaces the runbooks that are not signed. If that is not possible now, they stay refused, and the next command tries again."""
+        """Replaces the runbooks that are not signed or lack the checks. If that is not possible now, the next command tries again."""
         with suppress(MigrateError, OSError):
-            for subject in self.subjects.journal.subjects_with_unsigned_runbook():
+            for subject in self.subjects.journal.subjects_with_outdated_runbook():
                 if self.subjects.inventory(subject) is not None:
                     self.execution.write_runbook(subject, self.subjects.method(subject))

@@ -2,63 +2,120 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
-from portkey_migrate.core.items import Check, Question, Undo
-from portkey_migrate.core.model import Change
+from portkey_migrate.core.items import Check, Item, Question, Undo
+from portkey_migrate.core.model import AppInventory, Change, Inventory
 from portkey_migrate.core.ports import System
 from portkey_migrate.core.steps import Step
-from portkey_migrate.core.text import markdown, shell_line
+from portkey_migrate.core.text import markdown, shell_line, shell_word
+from portkey_migrate.data.copy.steps import CopyVolume
+from portkey_migrate.data.disks.steps import MountOnK3s
 from portkey_migrate.journal.rows import NewRow
+from portkey_migrate.journal.stored_texts import STOP_AT_A_FAILURE
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.rollback.copies_back import replication_back
+from portkey_migrate.moves.rollback.runbook_script import CHECKS, FILES_ARE_COPIED_BACK, SOURCE_IS_QUIET, TARGET_IS_QUIET, Script
 
 
-def text(
-    subject: str,
-    to_state: str,
-    command: str,
-    rows: Sequence[NewRow],
-    recorded_changes: Mapping[str, Change],
-    systems: Mapping[str, System],
-    world: str,
-) -> str:
-    """The runbook as markdown: for each step its command and the command that shows the result. `command`: the one that runs the same steps."""
-    lines = [
-        f"# Rollback of {subject} to {to_state}",
-        "",
-        f"Environment: {world}. `{command}` runs these steps. To run them without `migrate`, follow this order:",
-        "",
-    ]
-    if clusters := sorted({replicating.cluster for replicating in map(replication_back, rows) if replicating is not None}):
-        warning = f"Warning: no command here replicates cluster {markdown(', '.join(clusters))} back, so K3s would lack what was written on Talos."
-        lines += [f"{warning} Dump its databases there before you begin, and restore them on K3s before the app starts.", ""]
-    if any(row.item.get("effect") == "stops:target" for row in rows):
-        lines += ["No command here carries a changed Secret, ConfigMap, workload or claim back. Make such changes on K3s before the app starts.", ""]
-    if not rows:
-        lines.append("There is nothing to undo.")
-    for n, row in enumerate(rows, 1):
-        item = stored_items.from_data(row.item)
+@dataclass
+class Runbook:
+    """The rollback of one subject as commands."""
+
+    subject: str
+    rows: Sequence[NewRow]
+    recorded_changes: Mapping[str, Change]
+    systems: Mapping[str, System]
+    inventory: Inventory | None = None
+
+    def __post_init__(self) -> None:
+        self._items = [stored_items.from_data(row.item) for row in self.rows]
+        self._copies = [item for item in self._items if isinstance(item, CopyVolume) and item.copies_back and item.effect]
+        self._script: Script | None = None
+        if isinstance(self.inventory, AppInventory):
+            self._script = Script(f"rollback-{self.subject.replace('/', '-')}.sh", self.inventory, self._copies, self.recorded_changes)
+
+    def text(self, to_state: str, command: str, world: str) -> str:
+        """The runbook as markdown: for each step its command and the command that shows the result. `command`: the one that runs the same steps."""
+        paragraphs = [
+            f"# Rollback of {self.subject} to {to_state}",
+            f"Environment: {world}. `{command}` runs these steps. To run them without `migrate`, follow this order. {STOP_AT_A_FAILURE}",
+            *self._warnings(),
+        ]
+        if self._script is not None and any(map(self._guards, self._items)):
+            paragraphs.append("First save the script that the steps call. Work in one folder outside Git, because files of the app can go there.")
+            save = f"cat > {shell_word(self._script.file)} <<'END_OF_SCRIPT'"
+            paragraphs.append("\n".join(["```", save, *self._script.lines(self.systems), "END_OF_SCRIPT", "```"]))
+        for n, (row, item) in enumerate(zip(self.rows, self._items, strict=True), 1):
+            title, *details = self._step(row, item)
+            paragraphs += [f"{n}. {title}", *details]
+        if not self.rows:
+            paragraphs.append("There is nothing to undo.")
+        if self._copies:
+            paragraphs.append(f"When `migrate` runs again, record this rollback with `{command} --without-copy`.")
+        return "\n\n".join(paragraphs) + "\n\n"
+
+    def _warnings(self) -> Iterator[str]:
+        if clusters := sorted({replicating.cluster for replicating in map(replication_back, self.rows) if replicating is not None}):
+            warning = (
+                f"Warning: no command here replicates cluster {markdown(', '.join(clusters))} back, so K3s would lack what was written on Talos."
+            )
+            yield f"{warning} Dump its databases there before you begin, and restore them on K3s before the app starts."
+        if any(isinstance(item, MountOnK3s) for item in self._items):
+            yield "Warning: no command here moves a data disk. Once the app has stopped, unmount its disks on Talos, and mount them on K3s."
+        if any(row.item.get("effect") == "stops:target" for row in self.rows):
+            yield "No command here carries a changed Secret, ConfigMap, workload or claim back. Make such changes on K3s before the app starts."
+
+    def _step(self, row: NewRow, item: Item) -> Iterator[str]:
+        """The title of a step, and then its paragraphs."""
+        guards = self._guards(item)
         if isinstance(item, Check):
-            lines += [f"{n}. Check: {registry.check_by_id(item.check).summary} (`{item.check}`)", ""]
-            continue
-        change = row.change or (item.manual_change(recorded_changes) if isinstance(item, Step) else None)
+            yield f"Check: {_described(item.check)}"
+            yield from [_code(guards, is_chain=True)] if guards else []
+            return
+        change = row.change or (item.manual_change(self.recorded_changes) if isinstance(item, Step) else None)
         if change is None:
             what = markdown(item.question) if isinstance(item, Question) else "only `migrate` needs this step, there is no command"
-            lines += [f"{n}. {markdown(row.name)}: {what}", ""]
-            continue
-        lines += [f"{n}. {markdown(f'{row.name}: {change.ref}')}", ""]
-        for check in item.required_checks if isinstance(item, Undo) else ():
-            lines += [f"   First check: {registry.check_by_id(check).summary} (`{check}`)", ""]
-        for check in item.only_if if isinstance(item, Undo) else ():
-            lines += [f"   Only if this is true, else leave the object in place: {registry.check_by_id(check).summary} (`{check}`)", ""]
+            yield f"{markdown(row.name)}: {what}"
+            return
+        yield markdown(f"{row.name}: {change.ref}")
+        if isinstance(item, Undo):
+            yield from (f"   First check: {_described(check)}" for check in item.required_checks)
+            yield from (f"   Only if this is true, else leave the object in place and go on: {_described(check)}" for check in item.only_if)
+            if item.step.sharing.is_with_apps:
+                yield "   Leave this step out if another app that has begun its move needs the same object."
         step = item.step if isinstance(item, Undo) else item
-        if isinstance(item, Undo) and item.step.sharing.is_with_apps:
-            lines += ["   Leave this step out if another app that has begun its move needs the same object.", ""]
         own = step.manual_commands(change) if isinstance(step, Step) else None
-        argvs = own if own is not None else systems[change.ref.system].manual_commands(change)
-        lines += ["   ```", *(f"   {_command_line(argv)}" for argv in argvs), "   ```", ""]
-    return "\n".join(lines) + "\n"
+        commands = [*guards, *(own if own is not None else self.systems[change.ref.system].manual_commands(change))]
+        if self._script is not None and isinstance(item, CopyVolume) and item.copies_back:
+            commands.append(self._script.copy_back(item))
+        yield _code(commands, is_chain=bool(guards))
+
+    def _guards(self, item: Item) -> list[Sequence[str]]:
+        """The calls of the script that have to succeed first. A shell runs what was pasted even after a failure, so some checks are repeated."""
+        actions: list[str] = []
+        if isinstance(item, Check) and item.check in CHECKS:
+            actions = [item.check]
+        elif item in self._copies:
+            actions = [TARGET_IS_QUIET, SOURCE_IS_QUIET]
+        elif isinstance(item, Undo):
+            actions = [check for check in (*item.required_checks, *item.only_if) if check in CHECKS]
+            if "source-pods-have-ended" in actions:  # the step lets K3s write again
+                earlier = self._items[: self._items.index(item)]
+                has_stopped_on_talos = any(isinstance(other, Check) and other.check == TARGET_IS_QUIET for other in earlier)
+                actions = [*([FILES_ARE_COPIED_BACK] if self._copies else []), *([TARGET_IS_QUIET] if has_stopped_on_talos else []), *actions]
+        return [] if self._script is None else [self._script.call(action) for action in actions]
+
+
+def _described(check: str) -> str:
+    return f"{registry.check_by_id(check).summary} (`{check}`)"
+
+
+def _code(commands: Sequence[Sequence[str]], *, is_chain: bool) -> str:
+    """A code block. In a chain, a command runs only if the one before it has succeeded."""
+    lines = (" &&\n" if is_chain else "\n").join(f"   {_command_line(argv)}" for argv in commands)
+    return f"   ```\n{lines}\n   ```"
 
 
 def _command_line(argv: Sequence[str]) -> str:

@@ -13,6 +13,7 @@ from http import HTTPStatus
 from portkey_migrate.apps.nodes.machine_data import only_node
 from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.apps.storage.postgres import lacks_data
+from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
@@ -104,6 +105,7 @@ class RollbackNeeds:
             return
         if "target" not in context.identity:
             kube_of(context, "target").version()  # raises `Unreachable`, unless it answers by now
+        self.refuse_copy_over_newer_files(rows)
         if any(needs_machine(row, context) for row in rows) and (silent := {*nodes_of(app_pods(context, "target"))}):
             silent -= {node["metadata"]["name"] for node in context.list("target", "Node") if is_node_ready(node)}
             if silent:
@@ -119,6 +121,21 @@ class RollbackNeeds:
                 'To keep the newer ones, see "A claim was deleted on Talos" in docs/reference/volumes.md',
                 hint=f"{self._command} {WITHOUT_COPY}",
             )
+
+    def refuse_copy_over_newer_files(self, rows: Sequence[Row | NewRow]) -> None:
+        if self._is_back_by_hand(rows):
+            raise Refused(
+                f"{self.subject.id} runs on K3s again, and not on Talos",
+                why="A copy back would replace what it has written there",
+                hint=Hint(f"{self._command} {WITHOUT_COPY}", "after a rollback by hand"),
+            )
+
+    def _is_back_by_hand(self, rows: Sequence[Row | NewRow]) -> bool:
+        """Whether these rows would copy files back, although somebody has stopped the app on Talos and started it on K3s."""
+        if not any(map(copy_back, rows)) or "target" not in self.context.identity or has_attempt(self._earlier_rows(), "starts:source"):
+            return False
+        on_k3s = pods_of(self.context, "source") if self.context.inventory is not None else []
+        return any("deletionTimestamp" not in pod["metadata"] for pod in on_k3s) and not pods_of(self.context, "target")
 
     def _deleted_claims(self, rows: Sequence[Row | NewRow]) -> list[str]:
         """The claims that these rows would copy back, and that Talos no longer has."""
@@ -141,6 +158,8 @@ class RollbackNeeds:
         refuse_impossible()
         if waiver.option == OVERWRITE:
             return self._overwrite(without_returned_clusters(rows, earlier), changes)
+        if waiver.option == WITHOUT_COPY and self._is_back_by_hand(rows):
+            return self._keep_files_of_k3s(rows, changes)
         if claims := half_overwritten(earlier):
             self._refuse_half_overwritten(claims, can_be_completed=not (waiver.talos_is_off or self._deleted_claims(rows)))
         if waiver.option == KEEP_IN_VOLUME:
@@ -163,6 +182,13 @@ class RollbackNeeds:
             proof = items.Check("volume-has-no-writer", _WATCHER_TIMEOUT)
             out.insert(last_check, NewRow(proof.name, stored_items.to_data(proof)))
         return out
+
+    def _keep_files_of_k3s(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
+        """A copy back that `migrate` has begun is not undone, because the app uses the volume."""
+        self._refuse_emptied_clusters(rows)
+        question = f"{self.subject.id} runs on K3s, and keeps the files that it has there. What you have not copied back stays on Talos. Continue?"
+        ask(self.subjects, f"{changes.warning()} {question}".lstrip(), f"{self._command} {WITHOUT_COPY}", typed=True)
+        return without_copies(rows, ())
 
     def _overwrite(self, rows: Sequence[NewRow], changes: ChangedApp) -> list[NewRow]:
         claims = ", ".join(sorted({step.label for row in rows if (step := copy_back(row)) is not None}))

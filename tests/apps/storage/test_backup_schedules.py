@@ -7,12 +7,14 @@ import pytest
 
 from portkey_migrate.core.model import Observation
 from portkey_migrate.moves.registry import check_by_id
+from tests.support.fake_cluster import FakeCluster
 
 
 def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-01-09T12:00", retain=None):
     source = {"spec": {"trigger": {"schedule": schedule}, "restic": {"retain": retain}}, "status": {"lastSyncTime": f"{ended}:00Z"}}
     inventory = SimpleNamespace(backups=("notes/notes",), volumes=(), replicated=())
     context = SimpleNamespace(inventory=inventory, get=lambda _: Observation(source), now=lambda: datetime.fromisoformat(f"{now}Z"))
+    context.system = lambda _: FakeCluster()
     return check_by_id(check).run(context).verdict
 
 

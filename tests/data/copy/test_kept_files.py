@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
-import tarfile
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -17,7 +15,6 @@ from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, ok
 from portkey_migrate.data.copy.copies import HELPERS, Pass
-from portkey_migrate.data.copy.copy_pods import _replacement_by_hand
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.data.copy.store import CLAIM, NO_STORE
 from portkey_migrate.journal.rows import NewRow
@@ -25,7 +22,6 @@ from portkey_migrate.moves.finish.discovery import kept_files, stores
 from portkey_migrate.moves.rollback.copies_back import copy_back, exposures, keeping_in_volumes
 from portkey_migrate.moves.stored_items import to_data
 from tests.data.copy.test_copies import BACK, DONE, FORWARD, TIMED, Home
-from tests.data.volume_copy.volumes import write
 from tests.support.cluster_with_pods import APP, KEY
 
 EARLY = CopyVolume(APP, APP, "target", "again")
@@ -186,21 +182,3 @@ def test_archive_of_an_earlier_release_is_named_until_a_copy_finds_it_gone(home)
     home.answer(**DONE, exposed_on_sender=[], exposed_on_receiver=[])
     rows.append(SimpleNamespace(item=to_data(FORWARD), result=home.verify(FORWARD, change)))
     assert [*exposed_files(snapshot), *_exposed_files([], context), *kept_files(context)] == []
-
-
-@pytest.mark.world("subprocess")
-@pytest.mark.parametrize("is_cut_off", [False, True])
-def test_runbook_replaces_files_only_when_this_computer_has_them(tmp_path, is_cut_off):
-    volume = tmp_path / "k3s"
-    for name in ("old", ARCHIVE):
-        write(volume / name, "x")
-    with tarfile.open(tmp_path / "arrived", "w") as archive:
-        archive.add(write(tmp_path / "new", "y"), "new")
-    in_pod = f'in_pod() {{ "$@" | head -c {512 if is_cut_off else 1 << 20}; }}; '
-    script = _replacement_by_hand(APP, "in_pod").replace("/volume", "k3s").replace("/tmp/archive", "arrived")  # noqa: S108 - in the Pod
-
-    status = subprocess.run(["sh", "-ec", in_pod + script], cwd=tmp_path, check=False).returncode
-
-    (saved,) = tmp_path.glob("notes-replaced-*.tar")
-    assert (status, sorted(path.name for path in volume.iterdir())) == ((1, [ARCHIVE, "old"]) if is_cut_off else (0, [ARCHIVE, "new"]))
-    assert (saved.stat().st_mode & 0o777, b"./old" in saved.read_bytes()) == (0o600, not is_cut_off)

@@ -13,7 +13,7 @@ from tests.support.toy_system import Put, ToySystem
 
 def _runbook(name: str) -> str:
     row = NewRow(f"put:{name}", to_data(Undo(Put(name, 1))), Change(Ref("source", "Thing", "", name), {"value": 1}, {"value": 2}))
-    return runbook.text("app/a", "planned", "migrate rollback app a --to planned", [row], {}, {"source": ToySystem(FakeClock())}, "real")
+    return runbook.Runbook("app/a", [row], {}, {"source": ToySystem(FakeClock())}).text("planned", "migrate rollback app a --to planned", "real")
 
 
 def test_name_with_markdown_and_control_characters_is_escaped() -> None:

@@ -49,7 +49,7 @@ def changes(name: str) -> list[Change]:
 def runbook_with(name: str) -> str:
     rows = [NewRow(f"undo:{name}", to_data(Undo(Fence("source", "ns", on=True))), change) for change in changes(name)]
     systems: Any = dict.fromkeys(("source", "target"), Cluster())
-    return runbook.text("app/speedtest", "planned", "migrate rollback app speedtest --to planned", rows, {}, systems, "real")
+    return runbook.Runbook("app/speedtest", rows, {}, systems).text("planned", "migrate rollback app speedtest --to planned", "real")
 
 
 def lines_of_code_blocks(text: str) -> list[str]:

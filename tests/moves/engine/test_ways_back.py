@@ -108,5 +108,5 @@ def test_overwriting_can_be_given_up_only_if_talos_has_lost_the_claim():
 
 @pytest.mark.parametrize(("steps", "warns"), [([FOLLOW, STOP_WRITES, PROMOTE], True), ([], False)])
 def test_runbook_says_that_it_does_not_bring_a_database_back(steps, warns):
-    text = runbook.text("app/shop", "prepared", "migrate rollback app shop", rows(*steps), {}, {}, "lab")
+    text = runbook.Runbook("app/shop", rows(*steps), {}, {}).text("prepared", "migrate rollback app shop", "lab")
     assert ("no command here replicates cluster db back" in text) == warns

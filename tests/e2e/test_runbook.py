@@ -28,16 +28,16 @@ def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case)
 
     assert case.faults() == []
     assert paste(case, block_with(case, "notes", " copy-back ")) == 1
-    for verb in ("rollback", "advance"):
-        # Not through `case.migrate`, whose judge compares the status: the journal cannot know of this rollback yet.
-        assert case.start(f"{verb} app notes -y").wait() == 3
+    # Not through `case.migrate`, whose judge compares the status: the journal cannot know of this rollback yet.
+    statuses = [case.start(f"{verb} app notes -y").wait() for verb in ("rollback", "advance")]
     case.migrate(f"rollback app notes --without-copy --confirm {PLAN_NAME}")
     assert case.reports.apps()["notes"]["state"] == "prepared"
     assert case.faults() == []
 
     follow_runbook(case, "notes")  # now it removes what was prepared
     assert case.served_by("http://notes.home.arpa/") == "attic"
-    assert case.judge.faulty_writes() == []
+    assert list(case.judge.faulty_writes()) == []
+    assert statuses == [3, 3]
 
 
 def test_runbook_waits_for_the_last_write_and_refuses_harmful_steps(case):

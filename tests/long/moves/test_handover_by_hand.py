@@ -18,6 +18,7 @@ import yaml
 from portkey_migrate.commands.rehearsal import lab_session, processes
 from portkey_migrate.lab.connection.client import Lab
 from portkey_migrate.lab.objects.kinds import KINDS
+from tests.releases import outcomes, replay
 
 pytestmark = [pytest.mark.world("subprocess"), pytest.mark.world("fork")]
 HOME = Path(__file__).parents[3]
@@ -170,3 +171,23 @@ def test_runbook_after_the_switchover_keeps_the_writes_on_the_target(lab_folder:
     assert _is_served_by("K3s")
     app = next(candidate for candidate in lab_session.verdict()["apps"] if candidate["name"] == "vaultwarden")
     assert (app["serves"], app["lost_writes"], app["double_writer_seconds"]) == ("source", 0, 0)
+
+
+def test_copy_of_a_release_gets_a_new_runbook_and_is_not_copied_over_afterwards(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lab has no `kubectl exec`, so the operator only stops the app on Talos and starts it on K3s."""
+    with replay.operator_at(replay.Point("1ea84a22", "copy", "protected"), tmp_path, monkeypatch) as operator:
+        monkeypatch.setenv("PORTKEY_MIGRATE_LAB", str(operator.lab.path))
+        assert "an earlier release" in outcomes.run(operator, "rollback", "app", "notes", "--dry-run").out
+        outcomes.run(operator, "advance", "app", "notes", "--to", "protected", "-y")
+        runbook = (operator.state / "undo" / "app-notes.md").read_text()
+        assert "sh rollback-app-notes.sh copy-back notes notes" in runbook
+
+        for argv in _commands(runbook):
+            if {"patch", "scale", "label"}.intersection(argv):
+                _run_command(argv)
+                operator.wait(20)
+
+        refusal = operator.run_command("rollback", "app", "notes", "-y")
+        assert (refusal.code, "--without-copy" in refusal.err) == (3, True), refusal.err
+        outcomes.run(operator, "rollback", "app", "notes", "--without-copy", "--confirm", "attic")
+        assert operator.states()["app/notes"] == "prepared"

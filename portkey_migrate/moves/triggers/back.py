@@ -217,6 +217,7 @@ class Rollback(_Back):
             self._needs.confirm_deletion(self.dest)
         if self.subjects.switchover_attempted(self.subject):
             if self.method.outage_states:
+                self._warn_of_names_on_talos()
                 self._ask_about_app(warning)
                 warning = self.changes.warning()  # again, because the operator may answer much later
         elif kinds.by_name(self.subject.kind).changes_machines:
@@ -224,6 +225,14 @@ class Rollback(_Back):
         while warning:
             self.confirm_changes(warning)
             warning = self.changes.warning()
+
+    def _warn_of_names_on_talos(self) -> None:
+        """They refuse only the second part of `--to planned`, because the first part can bring their address back to K3s."""
+        if not self.later_parts or "target" not in self._context.identity:
+            return
+        result = check_until(self._context, "no-name-needs-talos", LEASE_TIMEOUT)
+        if result.verdict == "block":
+            self.execution.say({"event": "note", "text": f"Warning: this stops at {self.dest} as long as {result.message}."})
 
     def _ask_about_machine(self) -> None:
         lost = data_lost_with_vm(self.subjects.context(self.subject))

@@ -109,8 +109,8 @@ def difference_of_service(
         return None
     what = f"Service {place.host.service if place.host is not None else ''} on {CLUSTERS[side]}, behind {place.label}"
     if may_be_kept_out:
-        remedy = "a NetworkPolicy seems to keep out the API server. Log in yourself to see whether the app works"
-        return Difference(Severity.NOTICE, what, str(status or "2xx"), now.text, remedy)
+        text = f"{now.text}, probably because a NetworkPolicy keeps out the API server"
+        return Difference(Severity.NOTICE, what, str(status or "2xx"), text, "log in yourself to see whether the app works")
     works = bool(status) and 0 < now.status < HTTPStatus.INTERNAL_SERVER_ERROR
     severity = Severity.CHANGED if works else Severity.DOWN
     return Difference(severity, what, str(status or "2xx"), now.text, _look_at_pods(context, place, side), (status, now.status))

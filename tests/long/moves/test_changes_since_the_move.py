@@ -234,3 +234,11 @@ def test_rollback_says_before_its_question_that_git_is_applied_afterwards(tmp_pa
         said = move.without_the_name(code=DECLINED)
         assert said.count("GitOps on K3s applies what Git has today") == 1
         assert "notes-big is new on Talos" in said
+
+
+def test_name_that_will_stop_a_rollback_halfway_is_named_before_it_begins(tmp_path):
+    with moved(tmp_path, "notes", "add_settings") as move:
+        move.operator.lab.ask("point", host="notes.home.arpa", address="192.168.1.60")
+        result = move.operator.run_command("rollback", "app", "notes", "--to", "planned")
+        assert result.err.index("this stops at prepared") < result.err.index("(rollback)")
+        assert (result.code, move.operator.states()["app/notes"]) == (3, "prepared")

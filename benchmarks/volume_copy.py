@@ -50,6 +50,12 @@ def small_files(folder: Path, count: int, size: int = 4000, in_folder: int = _IN
         os.close(file)
 
 
+def names_in_one_folder(folder: Path, count: int) -> None:
+    small_files(folder, count * 4 // 5, size=40, in_folder=count)
+    for number in range(count // 5):
+        os.link(f"{folder}/0000/file-{number}.jpg", f"{folder}/0000/link-{number}.jpg")
+
+
 def large_file(folder: Path, size: int) -> None:
     with (folder / "database").open("wb") as file:
         for _ in range(size >> 20):
@@ -163,9 +169,7 @@ def large(work: Path, scale: float, rounds: int) -> Iterator[Result]:
 def million(work: Path, scale: float, _: int) -> Iterator[Result]:
     """The hardest case for the memory: all names are in one folder, and a fifth of them are further names of a file."""
     count = int(1_000_000 * scale)
-    small_files(work / "source", count * 4 // 5, size=40, in_folder=count)
-    for number in range(count // 5):
-        os.link(f"{work}/source/0000/file-{number}.jpg", f"{work}/source/0000/link-{number}.jpg")
+    names_in_one_folder(work / "source", count)
     time.sleep(AT_REST)  # the copier takes a file that has just changed for one in use
     with Copy(work / "source", work / "copy", work, at_rest=AT_REST) as copy:
         for kind in ("early", "last"):

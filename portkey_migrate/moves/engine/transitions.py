@@ -45,7 +45,6 @@ from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.trial_run import TrialRun
 from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
-from portkey_migrate.moves.rollback.copies_back import copy_back
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
 from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns
@@ -399,7 +398,7 @@ class Transitions:
         return self._rolled_back(subject.id, back.transition)
 
     def _resume_rollback(self, subject: Subject, back: Transition) -> Transition:
-        copies_left = [row for row in self.subjects.journal.rows(back.id) if row.done_at is None and copy_back(row)]
+        copies_left = [row for row in self.subjects.journal.rows(back.id) if row.done_at is None and row.item.get("effect") == "copies:source"]
         if copies_left and (needs := self.execution.rollback_needs(subject)) is not None:
             needs.refuse_copy_over_newer_files(copies_left)
         ResumeRollback(self.subjects.lifecycle(subject), subject, back.reaches, self.execution, self._park_rollback, back.why, back).fire()

@@ -228,7 +228,7 @@ def _against_limit(context: Context, total: float, parts: str) -> CheckResult:
             FileEdit(to_copy=f"phases/apps.yaml: outage: {as_in_a_plan(minutes * 60)}"),
             **values,
         )
-    return ok(f"about {duration(math.ceil(total))}: {parts}", **values)
+    return ok(parts, **values)
 
 
 def _started(seconds: float | None) -> str:

@@ -271,9 +271,9 @@ def test_node_that_serves_the_log_of_the_sender_has_responded(home: Home, log_st
 @pytest.mark.parametrize(
     ("ready_at", "seconds", "verdict", "text"),
     [
-        ("10:00:20", 1.5, "ok", "about 26s: stop 2s, copy 1.5s, start 22s"),
-        ("10:00:00", 1.5, "ok", "about 6s: stop 2s, copy 1.5s, start 2s"),
-        ("18:00:00", 1.5, "ok", "about 6s: stop 2s, copy 1.5s, start at least 2s"),
+        ("10:00:20", 1.5, "ok", "stop 2s, copy 1.5s, start 22s"),
+        ("10:00:00", 1.5, "ok", "stop 2s, copy 1.5s, start 2s"),
+        ("18:00:00", 1.5, "ok", "stop 2s, copy 1.5s, start at least 2s"),
         ("10:00:20", 130.0, "block", "With the limit of 5m, `migrate` would roll back after 2m 30s"),
     ],
 )

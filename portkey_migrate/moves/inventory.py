@@ -22,7 +22,7 @@ from portkey_migrate.apps.workloads.members import Workload, claims_of, members_
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.hints import FileEdit, Fix
+from portkey_migrate.core.hints import FileEdit
 from portkey_migrate.core.model import App, AppInventory, Database, Plan
 from portkey_migrate.core.model.relays import BY_RELAYS
 from portkey_migrate.core.model.tasks import ROLLING
@@ -111,7 +111,7 @@ def _refuse_unmoved_claims(app: App, assigned: AssignedApp, workloads: Sequence[
     known |= {(cluster.namespace, claim) for cluster in inventory.replicated for claim in cluster.claims}
     for claim in assigned.claims:
         if (claim.namespace, claim.name) not in known:
-            fix = Fix("use a method that moves data, or give the claim up in phases/apps.yaml", f"leave-behind: [{claim}]")
+            fix = FileEdit("use a method that moves data", "phases/apps.yaml: method: copy")
             refuse(app, f"its claim {claim.namespace}/{claim.name} would not move", fix)
 
 

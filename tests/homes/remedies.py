@@ -1,7 +1,10 @@
 """Reads the refusals of a loaded home, and changes its objects."""
 
 import json
+import re
 from copy import deepcopy
+
+import yaml
 
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.ports import HttpReply
@@ -15,6 +18,10 @@ def fix_of(home, check, *subject):
     """The remedy of a check that does not pass."""
     (fix,) = (result["fix"] for result in home.preflight(*subject) if result["check"] == check and result["verdict"] not in ("ok", "skip"))
     return fix
+
+
+def manifests_in(remedy):
+    return [yaml.safe_load(text) for text in re.findall(r"^apiVersion: .*(?:\n(?: |\w+:).*)+", remedy, re.MULTILINE)]
 
 
 def pods_of(workload):

@@ -1,10 +1,12 @@
 """`migrate preflight` names what would stop a plan later, and counts on what the plan provides."""
 
+import re
+
 import pytest
 import yaml
 
 from portkey_migrate.apps.platform.seed import SEALED_SECRETS_KEY
-from tests.homes.remedies import blocks, fix_of, pods_of, with_pods
+from tests.homes.remedies import blocks, fix_of, manifests_in, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_kustomization, workload
 
@@ -23,6 +25,16 @@ def remove_task(home, name):
 
 def answer_as_a_board(machine, line):
     return "bios\naarch64\n\nRaspberry Pi 4 Model B Rev 1.4\n" if machine == "porch" and "SecureBoot" in line else None
+
+
+def flux_for_notes(**settings):
+    spec = {"path": "./notes", "sourceRef": {"kind": "GitRepository", "name": "home"}, **settings}
+    return [
+        workload("Deployment/flux-system/kustomize-controller", image="ghcr.io/fluxcd/kustomize-controller:v1.6.0"),
+        manifest("GitRepository.source.toolkit.fluxcd.io/flux-system/home", {"url": "https://git.example/home.git"}),
+        manifest("Kustomization.kustomize.toolkit.fluxcd.io/flux-system/notes", spec),
+        manifest("HelmRelease.helm.toolkit.fluxcd.io/flux-system/other", {}),
+    ]
 
 
 # ---- machines ----
@@ -91,19 +103,25 @@ def test_commit_for_a_root_application_has_a_task_or_blocks(load, all_at_once):
 
 @pytest.mark.parametrize("talos", [(), fresh_talos()], ids=["converted", "fresh"])
 def test_commit_that_flux_needs_is_demanded_before_talos_has_flux(load, talos):
-    spec = {"path": "./notes", "sourceRef": {"kind": "GitRepository", "name": "home"}}
-    flux = [
-        workload("Deployment/flux-system/kustomize-controller", image="ghcr.io/fluxcd/kustomize-controller:v1.6.0"),
-        manifest("GitRepository.source.toolkit.fluxcd.io/flux-system/home", {"url": "https://git.example/home.git"}),
-        manifest("Kustomization.kustomize.toolkit.fluxcd.io/flux-system/notes", {**spec, "suspend": False}),
-        manifest("HelmRelease.helm.toolkit.fluxcd.io/flux-system/other", {}),
-    ]
+    flux = flux_for_notes(suspend=False)
     home = load("three-machines", *flux, NOTES[0], workload("Deployment/notes/notes", **of_kustomization("notes")), talos=talos)
     home.init()
     assert blocks(home) == {"flux-pause-is-tolerated"}
     assert talos or blocks(home, "node", "cellar") == {"plan-can-finish"}
-    home.k3s.put({**flux[2], "spec": spec})
+    home.k3s.put(flux_for_notes()[2])
     assert blocks(home) == set()
+
+
+@BOTH_STRATEGIES
+def test_plan_that_copies_no_application_is_warned_before_talos_exists(load, all_at_once):
+    home = load("three-machines", "app-of-apps")
+    home.init(all_at_once=all_at_once)
+    remove_task(home, "root-tolerates-a-pause")
+    home.k3s.objects["Application", "argocd", "root"]["spec"].pop("syncPolicy")
+    first = ("task", "begin-downtime") if all_at_once else ("node", "cellar")
+    assert "copy-applications" not in str(home.preflight(*first))
+    remove_task(home, "copy-applications")
+    assert "- { task: copy-applications }" in fix_of(home, "plan-can-finish", *first)
 
 
 # ---- what the plan provides ----
@@ -185,3 +203,22 @@ def test_data_of_a_refused_app_is_not_offered_for_leave_behind(player):
 def test_folder_cannot_be_both_copied_and_left_behind(player):
     player.edit(PLAN, "\nedition:", "\nleave-behind: {host-paths: [/mnt/media/films/]}\nedition:")
     assert "remove /mnt/media/films from `leave-behind`" in fix_of(player, "app-is-as-planned")
+
+
+def test_folder_that_flux_mounts_needs_one_remedy(load):
+    pods = {"volumes": [{"name": "data", "hostPath": {"path": "/srv/notes"}}], "nodeName": "attic"}
+    notes = workload("Deployment/notes/notes", pods=pods, **of_kustomization("notes"))
+    home = load("one-machine", *flux_for_notes(), NOTES[0], notes)
+    home.init(all_at_once=True, decides=False)
+    home.decide(way="copy")
+    remedy = fix_of(home, "app-is-as-planned")
+    assert "leave-behind" not in remedy
+    volume, claim = manifests_in(remedy)
+    bound = {"status": {"phase": "Bound"}}
+    claim["spec"] |= {"volumeName": volume["metadata"]["name"], "storageClassName": "local-path"}
+    claim["metadata"] |= {**of_kustomization("notes"), "annotations": {"pv.kubernetes.io/bound-by-controller": "yes"}}
+    home.k3s.put(volume | bound)
+    home.k3s.put(claim | bound)
+    home.k3s.put(with_pods(notes, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}}]))
+    home.edit("phases/apps.yaml", *re.search(r"rename (\S+) to (\S+)", remedy).groups())
+    assert blocks(home) == set()

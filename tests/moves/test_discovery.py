@@ -63,7 +63,8 @@ def test_folder_of_a_node_is_rejected_unless_the_plan_leaves_it_behind(clusters:
         return
     with pytest.raises(Blocked, match=f"speedtest uses the folder {folder}") as error:
         read_inventory(APP, clusters.context(), "same-volume")
-    assert f"leave-behind: [{folder}]" in error.value.why
+    assert "method: copy" in error.value.why
+    assert "leave-behind" not in error.value.why
 
 
 def test_secrets_are_found_wherever_a_pod_uses_them(clusters: Clusters) -> None:

@@ -75,11 +75,9 @@ def _volume(app: App, all_uses: Sequence[_Use], members: Collection[str], ways: 
     folder, *inner_folders = dict.fromkeys(use.folder for use in all_uses)
     users = [use.workload for use in all_uses]
     uses = f"{users[0].name} uses the folder {folder} of its K3s node"
-    give_up = [] if folder in app.volumes else [Fix("or if the app does not need the files", f"phases/apps.yaml: leave-behind: [{folder}]")]
     way = way_of_folder(folder, app.volumes)
     if way == COPY and not copies:
-        remedy = [FileEdit(to_copy="phases/apps.yaml: method: copy"), *give_up]
-        refuse(app, f"{uses}, which its method does not copy", remedy)
+        refuse(app, f"{uses}, which its method does not copy", FileEdit(to_copy="phases/apps.yaml: method: copy"))
     nodes = set[str]().union(*(use.nodes for use in all_uses))
     settings = app.volumes.get(folder, VolumeSettings())
     if settings.way not in ("", way):
@@ -90,7 +88,7 @@ def _volume(app: App, all_uses: Sequence[_Use], members: Collection[str], ways: 
     if obstacle := _obstacle(app, folder, users, nodes):
         advice = _FOR_SEVERAL_NAMESPACES if len({user.namespace for user in users}) > 1 else "put the files into a claim or on a share"
         needs_selector = len(nodes) > 1 and not _obstacle(app, folder, users, {min(nodes)})
-        fix = [Fix(_SELECT_THE_NODE)] if needs_selector else [Fix(advice), *give_up]
+        fix = Fix(_SELECT_THE_NODE if needs_selector else advice)
         refuse(app, f"{uses}, which cannot be {'copied' if way == COPY else 'mounted again'}: {obstacle}", fix)
     if way == COPY and (others := [data for data in _users_of_its_files(folder, nodes, ways) if data.user not in members]):
         what = f"{uses}, which cannot be copied: {others[0].user} mounts {'it too' if others[0].name == folder else others[0].name}"

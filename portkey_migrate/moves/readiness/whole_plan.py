@@ -6,14 +6,19 @@ from collections.abc import Sequence
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.assignment.selection import selectors_by_name
+from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
+from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
+from portkey_migrate.apps.platform.provided import task_for_method, tasks_before
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
-from portkey_migrate.core.hints import Fix, file_lines
+from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, worst_of
+from portkey_migrate.core.model.losses import EDITION_3
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
 from portkey_migrate.moves.order.proof import prove
@@ -54,7 +59,21 @@ def plan_can_finish(context: Context) -> CheckResult:
     data = [data_on_machines_is_in_the_plan] if plan.all_at_once is None else []  # `begin-downtime` runs it itself
     before_the_end = (everything_is_assigned, *data) if order.passes and ends_k3s(plan, context) else ()
     result = next((result for run in before_the_end if not (result := run(context)).passes), order)
-    return worst_of([result, *_other_machines(context)], result) if result.passes else result
+    return worst_of([result, _applications_reach_talos(context), *_other_machines(context)], result) if result.passes else result
+
+
+def _applications_reach_talos(context: Context) -> CheckResult:
+    """`target-gitops-is-paused` can demand them only once Talos exists. It is a warning, because a task of the owner's own can bring them too."""
+    plan = context.plan
+    if context.has_target or not context.uses("target", ARGOCD) or not plan.is_blocked_by(EDITION_3):
+        return skip("Talos is asked for the Applications before each move")
+    installed = [name for name, app in plan.apps.items() if app.installed]
+    for application, apps in applications_of_apps(read_assignment(context), installed).items():
+        for app in sorted(apps & plan.apps.keys()):
+            if not task_for_method(tasks_before(context, f"app/{app}"), COPY_APPLICATIONS):
+                fix = FileEdit("unless you create it yourself, add after the task that installs Argo CD", f"- {{ task: {COPY_APPLICATIONS} }}")
+                return warn(f"app/{app} needs Application {application.name} on Talos, and no earlier task copies it", fix, cluster="source")
+    return ok("a task copies the Applications to Talos")
 
 
 def _other_machines(context: Context) -> list[CheckResult]:

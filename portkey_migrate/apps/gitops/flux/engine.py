@@ -8,6 +8,7 @@ from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.gitops.engine import GitOps, objects_on_talos
 from portkey_migrate.apps.gitops.flux import platform, root
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder, has_inline_settings
+from portkey_migrate.apps.gitops.flux.node_folders import refuse_node_folders
 from portkey_migrate.apps.gitops.flux.objects import (
     KUSTOMIZATION,
     RELEASE,
@@ -28,7 +29,6 @@ from portkey_migrate.core.cluster.names import FLUX
 from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, is_off
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Confirm, Item
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import AppInventory
@@ -66,7 +66,7 @@ class Flux(GitOps):
         source, target = ingress_of(inventory.platforms, "source"), ingress_of(inventory.platforms, "target")
         if inventory.deployed_by and changing_class(inventory):
             raise Blocked(f"Git contains routes for {source.name}, and Flux would apply them on the target, which has {target.name}")
-        _refuse_node_folders(inventory)
+        refuse_node_folders(inventory, context.app)
         parents = {str(key) for key, kustomization in read_kustomizations(context).by_key.items() if kustomization.is_parent}
         copied = (name for name in inventory.deployed_by if name not in parents)
         return objects_to_copy([*super().objects(inventory, context), *copied], inventory, context)
@@ -109,16 +109,6 @@ class Flux(GitOps):
 
     def folder_is_applied(self, context: Context) -> CheckResult:
         return root.folder_is_applied(context, objects_on_talos(context, self.deployer_kinds))
-
-
-def _refuse_node_folders(inventory: AppInventory) -> None:
-    """Flux does not show what it would apply, so nothing could prove that Git mounts the claim of a copied folder before Flux is resumed."""
-    if inventory.deployed_by and (folders := ", ".join(volume.folder for volume in inventory.folders)):
-        advice = "in Git, mount it through a claim with a `local` PersistentVolume, or if the app does not need the files"
-        raise Blocked(
-            f"Flux would mount the hostPath {folders} again on Talos, where it is empty",
-            fix=Fix(advice, f"phases/apps.yaml: leave-behind: [{folders}]"),
-        )
 
 
 def _bring_along(inventory: AppInventory) -> list[Item]:

@@ -1,6 +1,12 @@
 """Each volume of an app moves in its own way."""
 
+import json
+
+from portkey_migrate.apps.gitops.flux.node_folders import claim_in_its_place
+from portkey_migrate.core.model import Volume
+from tests.e2e.case import CASES
 from tests.e2e.site.node import file_server
+from tests.homes.remedies import manifests_in
 
 
 def names(cluster, path):
@@ -66,3 +72,24 @@ def test_folders_inside_each_other_share_one_claim(case):
     assert [(media / path).read_text() for path in ("films/first", "new/second")] == ["from K3s", "from Talos"]
     # Both Pods write to the one volume on Talos, as they have to the folder.
     assert [fault for fault in case.faults() if "attic" in fault or not ("fetcher-" in fault and "player-" in fault)] == []
+
+
+def test_claim_that_is_printed_for_flux_has_the_files_of_the_folder(case):
+    """Kubectl applies what the owner would commit."""
+    case.source.kubectl("apply", f"--filename={CASES / 'folder-of-a-node.yaml'}")
+    case.source.wait_for_workloads("diary")
+    (case.source.nodes[0].var / "diary/first").write_text("from the folder")
+    folder = Volume("diary", "diary-var-diary", "", "10Gi", "", folder="/var/diary", node="attic")
+    volume, claim = manifests_in("\n".join(map(str, claim_in_its_place(folder))))
+    for manifest in (volume, claim):
+        case.source.kubectl("apply", "--filename=-", stdin=json.dumps(manifest))
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": folder.claim}}]
+    case.source.patch("/apis/apps/v1/namespaces/diary/deployments/diary", {"spec": {"template": {"spec": {"volumes": volumes}}}})
+    case.source.kubectl("rollout", "status", "--namespace=diary", "deployment/diary")
+    case.start_users()
+    case.init()
+
+    case.migrate("advance app diary --to protected -y")
+    case.target.kubectl("apply", "--server-side", "--filename=-", stdin=json.dumps(claim))
+    assert (case.target.volume_folder("diary", folder.claim) / "first").read_text() == "from the folder"
+    assert case.faults() == []

@@ -15,14 +15,14 @@ def refuse_node_folders(inventory: AppInventory, app: App | None) -> None:
         return
     fix = []
     for volume in inventory.folders:
-        fix += _claim_in_its_place(volume)
+        fix += claim_in_its_place(volume)
         if app is not None and volume.folder in app.volumes:
             fix.append(FileEdit(f"under `volumes` in phases/apps.yaml, rename {volume.folder} to {volume.namespace}/{volume.claim}"))
     folders = ", ".join(volume.folder for volume in inventory.folders)
     raise Blocked(f"Flux would mount the hostPath {folders} again on Talos, where it is empty", fix=fix)
 
 
-def _claim_in_its_place(volume: Volume) -> list[Fix]:
+def claim_in_its_place(volume: Volume) -> list[Fix]:
     """Only the volume names the folder and the node, so Git fits both clusters. `claimRef` binds it whatever the class of the claim is."""
     names = {"name": volume.claim, "namespace": volume.namespace}
     node = {"key": "kubernetes.io/hostname", "operator": "In", "values": [volume.node]}

@@ -29,7 +29,7 @@ def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case)
     assert case.faults() == []
     assert paste(case, block_with(case, "notes", " copy-back ")) == 1
     # Not through `case.migrate`, whose judge compares the status: the journal cannot know of this rollback yet.
-    statuses = [case.start(f"{verb} app notes -y").wait() for verb in ("rollback", "advance")]
+    assert [case.start(f"{verb} app notes -y").wait() for verb in ("rollback", "advance")] == [3, 3]
     case.migrate(f"rollback app notes --without-copy --confirm {PLAN_NAME}")
     assert case.reports.apps()["notes"]["state"] == "prepared"
     assert case.faults() == []
@@ -37,7 +37,6 @@ def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case)
     follow_runbook(case, "notes")  # now it removes what was prepared
     assert case.served_by("http://notes.home.arpa/") == "attic"
     assert list(case.judge.faulty_writes()) == []
-    assert statuses == [3, 3]
 
 
 def test_runbook_waits_for_the_last_write_and_refuses_harmful_steps(case):

@@ -28,6 +28,13 @@ _KEEPS = ("persistentVolumeClaim", "nfs", "csi", "rbd", "cephfs", "iscsi")
 _ADDON_CASE = "../apps/workloads/test_addons.py::test_workload_from_the_folder_of_k3s_is_a_warning"
 
 
+def runs_only_on_k3s(context: Context) -> bool:
+    """Whether both clusters answer, and only K3s has Pods of the app. A rollback by hand leaves it so."""
+    if context.inventory is None or not {"source", "target"}.issubset(context.identity):
+        return False
+    return any("deletionTimestamp" not in pod["metadata"] for pod in pods_of(context, "source")) and not pods_of(context, "target")
+
+
 def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:
     """The Pods of all members, including Terminating ones."""
     return [pod for member in inventory_of(context).members for pod in context.pods(member.ref(side))]

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Literal, NoReturn
 
+from portkey_migrate.apps.workloads.running_app import runs_only_on_k3s
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import (  # fmt: skip
     Blocked,
@@ -28,6 +29,7 @@ from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import OWNER_CAN_MEND
 from portkey_migrate.core.model.tasks import ADOPTED, FINISH_TASK, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
+from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
@@ -47,7 +49,7 @@ from portkey_migrate.moves.engine.trial_run import TrialRun
 from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
-from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns
+from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
@@ -111,6 +113,7 @@ class Transitions:
             return self._roll_back_undone(subject, undone)
         self._repeat_what_has_not_held(subject)
         if open_ is not None:
+            self._refuse_after_rollback_by_hand(subject)
             self._resume(subject)
             subject = self.subjects.find(id_)
             if to is None and (subject.state in life.gates or subject.state == limit):
@@ -121,6 +124,7 @@ class Transitions:
         if goal is None or life.reached(subject.state, goal) or (to is None and self.subjects.soaks(subject)):
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
         self.execution.refuse_while_others_unfinished(subject, goal)
+        self._refuse_after_rollback_by_hand(subject)
         self.remove_trial(id_)
         is_tried = app_to_try(self.subjects, subject) is not None
         if not is_tried:
@@ -387,6 +391,17 @@ class Transitions:
             (name for name, change in changes if replace(change.ref, kind="") not in deleted and change.compare(context.get(change.ref)) == "before"),
             "",
         )
+
+    def _refuse_after_rollback_by_hand(self, subject: Subject) -> None:
+        """After the switchover, a commit would let GitOps start a second writer, and let K3s end with the newest data."""
+        method = self.subjects.method(subject)
+        if subject.kind != "app" or not method.outage_states or method.outage_task or not self.subjects.switchover_attempted(subject):
+            return
+        context = self.subjects.context(subject)
+        if runs_only_on_k3s(context):
+            option = f" {WITHOUT_COPY}" if inventory_of(context).copied else ""
+            hint = Hint(f"migrate rollback {arguments(subject.id)}{option}", "after a rollback by hand")
+            raise Refused(f"{subject.id} runs on K3s again, and not on Talos", hint=hint)
 
     def _roll_back_undone(self, subject: Subject, name: str) -> Outcome:
         """Completes the rollback that an operator has begun by hand."""

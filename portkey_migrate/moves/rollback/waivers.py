@@ -13,7 +13,7 @@ from http import HTTPStatus
 from portkey_migrate.apps.nodes.machine_data import only_node
 from portkey_migrate.apps.nodes.node_liveness import app_pods, nodes_of, recorded_nodes
 from portkey_migrate.apps.storage.postgres import lacks_data
-from portkey_migrate.apps.workloads.running_app import pods_of
+from portkey_migrate.apps.workloads.running_app import runs_only_on_k3s
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.selectors import selects_node
@@ -132,10 +132,7 @@ class RollbackNeeds:
 
     def _is_back_by_hand(self, rows: Sequence[Row | NewRow]) -> bool:
         """Whether these rows would copy files back, although somebody has stopped the app on Talos and started it on K3s."""
-        if not any(map(copy_back, rows)) or "target" not in self.context.identity or has_attempt(self._earlier_rows(), "starts:source"):
-            return False
-        on_k3s = pods_of(self.context, "source") if self.context.inventory is not None else []
-        return any("deletionTimestamp" not in pod["metadata"] for pod in on_k3s) and not pods_of(self.context, "target")
+        return any(map(copy_back, rows)) and not has_attempt(self._earlier_rows(), "starts:source") and runs_only_on_k3s(self.context)
 
     def _deleted_claims(self, rows: Sequence[Row | NewRow]) -> list[str]:
         """The claims that these rows would copy back, and that Talos no longer has."""

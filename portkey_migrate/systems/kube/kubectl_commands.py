@@ -70,7 +70,7 @@ def _only_if_empty(ref: Ref, kubectl: Sequence[str]) -> list[str]:
     look = shell_line([*kubectl, "-n", ref.name, "get", "--ignore-not-found", "-o", "name"])
     # Inside of $(…), an old shell such as the `sh` of macOS needs both parentheses of a pattern.
     each = f'case $kind in ({"|".join(sorted(DEPENDENT_KINDS))}) ;; (*) {look} "$kind" || echo "$kind cannot be listed" ;; esac'
-    each = f"for kind in $kinds; do {each}; done | grep -vxE {shell_line([_ALWAYS_THERE])}"
+    each = f"for kind in $kinds; do {each}; done | grep -vxE {shell_line([_ALWAYS_THERE])} || [ $? = 1 ]"
     return [f"kinds=$({kinds}) || exit", f"left=$({each})", f'[ -z "$left" ] || {{ echo {shell_line([f"{ref} is not empty:"])} $left; exit; }}']
 
 

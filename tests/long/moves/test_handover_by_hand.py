@@ -171,6 +171,8 @@ def test_runbook_after_the_switchover_keeps_the_writes_on_the_target(lab_folder:
     assert _is_served_by("K3s")
     app = next(candidate for candidate in lab_session.verdict()["apps"] if candidate["name"] == "vaultwarden")
     assert (app["serves"], app["lost_writes"], app["double_writer_seconds"]) == ("source", 0, 0)
+    refusal = run_migrate(lab_folder, "advance", "app", "vaultwarden")
+    assert (refusal.code, "runs on K3s again" in refusal.err) == (3, True)
 
 
 def test_copy_of_a_release_gets_a_new_runbook_and_is_not_copied_over_afterwards(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.runbook import blocks_of, follow_runbook, paste
 from tests.e2e.site.waiting import wait_for
@@ -18,12 +20,16 @@ def block_with(case, app, words):
     return next(block for block in blocks_of(case, app)[1:] if words in block)
 
 
-def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case):
+@pytest.fixture
+def notes_on_talos(case):
     case.deploy("notes.yaml")
     case.init()
     case.migrate("advance app notes --to protected -y")
     case.judge.wait_for_requests()
 
+
+@pytest.mark.usefixtures("notes_on_talos")
+def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case):
     roll_back_by_hand(case, "notes")
 
     assert case.faults() == []

@@ -230,7 +230,7 @@ def test_refusal_is_excused_only_if_a_policy_of_k3s_can_cause_it(home, error, po
     assert home.check("source-answers").verdict == verdict
 
 
-@pytest.mark.parametrize(("edition", "verdict"), [(2, "warn"), (3, "block")])
+@pytest.mark.parametrize(("edition", "verdict"), [(3, "warn"), (4, "block")])
 def test_dead_app_behind_a_login_is_noticed_through_the_tunnel_of_k3s(home, edition, verdict):
     home.both(reply=LOGIN)
     pod_fails(home.clusters.source, IN_TUNNEL)

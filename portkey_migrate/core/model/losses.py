@@ -28,8 +28,10 @@ LOSSES = {
 EDITION_2 = 2
 #: The edition of the checks of boards, of the whole plan, and of the backups of Longhorn and Velero.
 EDITION_3 = 3
+#: The edition that notices a dead app behind a login through the tunnel of K3s.
+EDITION_4 = 4
 #: What `migrate init` writes.
-NEWEST_EDITION = EDITION_3
+NEWEST_EDITION = EDITION_4
 
 
 class Loss(NamedTuple):

@@ -7,6 +7,7 @@ from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import App, AppInventory, Volume
+from portkey_migrate.core.model.results import block
 
 
 def refuse_node_folders(inventory: AppInventory, app: App | None) -> None:
@@ -19,7 +20,8 @@ def refuse_node_folders(inventory: AppInventory, app: App | None) -> None:
         if app is not None and volume.folder in app.volumes:
             fix.append(FileEdit(f"under `volumes` in phases/apps.yaml, rename {volume.folder} to {volume.namespace}/{volume.claim}"))
     folders = ", ".join(volume.folder for volume in inventory.folders)
-    raise Blocked(f"Flux would mount the hostPath {folders} again on Talos, where it is empty", fix=fix)
+    result = block(f"Flux would mount the hostPath {folders} again on Talos, where it is empty", fix, cluster="source")
+    raise Blocked(result.message, why=result.fix, result=result)
 
 
 def claim_in_its_place(volume: Volume) -> list[Fix]:

@@ -73,7 +73,7 @@ class Migration(ABC):
         return False
 
     def start_of_downtime(self) -> datetime | None:
-        """When its latest downtime began. None: it has had none."""
+        """When the downtime of this move or rollback began. None: none is recorded."""
         return None
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:

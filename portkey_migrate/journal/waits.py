@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from datetime import datetime
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,14 @@ if TYPE_CHECKING:
 
 COUNT = "count-connections:"  # begins the name of that row
 TOPIC = "downtime"  # among the facts of an app
+
+
+def start_of_count(moves: Sequence[Transition]) -> datetime | None:
+    """When the downtime of the latest move or rollback began. None: it has recorded none, as after a rollback by hand."""
+    for downtime in outages.outages(moves)[-1:]:
+        if downtime.until is None or moves[-1].direction == "forward" or downtime.until > moves[-1].begun:
+            return downtime.since
+    return None
 
 
 def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row]) -> str:

@@ -22,7 +22,7 @@ from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import shell_word
-from portkey_migrate.journal import outages, state_files
+from portkey_migrate.journal import state_files, waits
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
 from portkey_migrate.moves import kinds, methods, registry, stored_items
 from portkey_migrate.moves.engine.shared_steps import SharedSteps
@@ -339,7 +339,7 @@ class _MigrationOfSubject(_RecordedMigration):
         return target_has_writes(self._subjects.journal, self._subject.id, self._subjects.full_lifecycle(self._subject).first)
 
     def start_of_downtime(self) -> datetime | None:
-        return max((outage.since for outage in outages.outages(self._subjects.journal.transitions(self._subject.id))), default=None)
+        return waits.start_of_count(self._subjects.journal.transitions(self._subject.id))
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
         return self._subjects.shared_steps.other_users(self._subject.id, ref, step)

@@ -66,10 +66,17 @@ class CountConnections(Settle):
         if left > 0 and (reason := _reason_to_wait(far, near)):
             pace = _NEXT_TRY if any(tally.held is None for tally in far) else _NEXT_LOOK
             return not_yet(reason, None, "connections to reach the app", **{RETRY_AFTER: min(pace, left)})
-        inventory = inventory_of(context)
-        if inventory.serves_dns:
-            return _not_counted("queries over UDP do not wait")
-        return _counted([*far, *near]) if inventory.connections_can_wait else _not_counted("they do not wait for this app")
+        why = _why_counts_mislead(context)
+        return _not_counted(why) if why else _counted([*far, *near])
+
+
+def _why_counts_mislead(context: Context) -> str:
+    inventory = inventory_of(context)
+    if inventory.serves_dns:
+        return "queries over UDP do not wait"
+    if not inventory.connections_can_wait:
+        return "they do not wait for this app"
+    return "" if context.migration.start_of_downtime() else "no downtime is recorded"
 
 
 def _reason_to_wait(far: Sequence[Tally], near: Sequence[Tally]) -> str:
@@ -103,8 +110,8 @@ def _not_counted(why: str) -> CheckResult:
 
 
 def _ask_entrance(side: Side, context: Context) -> Sequence[Tally]:
-    since = context.migration.start_of_downtime() or context.now()
-    seconds = max(math.ceil((context.now() - since).total_seconds()), 0)
+    since = context.migration.start_of_downtime()
+    seconds = math.ceil(max((context.now() - since).total_seconds(), 0) if since else context.plan.connection_wait)
     try:
         pods = [pod for pod in own_pods(context, Ref(side, "Deployment", ENTRANCE, ENTRANCE)) if value_at(pod, "status.podIP")]
         tallies = context.in_parallel([partial(_ask_pod, side, pod, seconds, context) for pod in pods])

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -27,6 +28,7 @@ NOT_COUNTED = {"waited": None, "longest_wait": None, "given_up": None, "still_wa
 @pytest.fixture
 def context():
     context = home()
+    context.migration = SimpleNamespace(start_of_downtime=context.now)
     way_back = LeadBack("source", context.inventory.relays[0])
     context.changes = {way_back.name: Change(way_back.ref(context), {}, {"spec.selector.relay": "wiki"})}
     for system in context.systems.values():
@@ -88,6 +90,19 @@ def test_a_restarted_entrance_is_not_counted_as_zero(context):
 
 def test_a_cluster_that_has_not_led_back_is_not_waited_for(context):
     assert (count(replace(context, changes={}, systems={})).values, context.clock.at) == (NOT_COUNTED, PAUSE)
+
+
+@pytest.mark.parametrize(
+    ("direction", "begun", "waited"), [("forward", 30, 0), ("back", 15, 0), ("back", 30, None)], ids=["move", "automatic", "by-hand"]
+)
+def test_a_rollback_by_hand_does_not_get_the_count_of_the_move(context, direction, begun, waited):
+    def at(second):
+        return context.now() + timedelta(seconds=second - 60)
+
+    stop = SimpleNamespace(direction="forward", reaches="quiesced", down_from=at(10), down_to=at(20))
+    latest = SimpleNamespace(direction=direction, begun=at(begun), down_from=None, down_to=None)
+    context.migration.start_of_downtime = lambda: waits.start_of_count([stop, latest])
+    assert count(context).values["waited"] == waited
 
 
 def test_a_downtime_does_not_get_the_count_of_the_next_one():

@@ -399,8 +399,8 @@ class Transitions:
             return
         context = self.subjects.context(subject)
         if runs_only_on_k3s(context):
-            option = f" {WITHOUT_COPY}" if inventory_of(context).copied else ""
-            hint = Hint(f"migrate rollback {arguments(subject.id)}{option}", "after a rollback by hand")
+            command = f"migrate rollback {arguments(subject.id)}"
+            hint = Hint(f"{command} {WITHOUT_COPY}" if inventory_of(context).copied else command, "after a rollback by hand")
             raise Refused(f"{subject.id} runs on K3s again, and not on Talos", hint=hint)
 
     def _roll_back_undone(self, subject: Subject, name: str) -> Outcome:

@@ -33,6 +33,9 @@ class Objects:
     def read(self, ref: Ref) -> Observation:
         return Observation(self.values or None)
 
+    def kubectl(self):
+        return ("kubectl", "--context", "k3s")
+
 
 def looked(context: Context, system: str, step: Step, after: dict[str, Any] | None, **values: Any) -> str:
     """The verdict of a step's verification for an object with these values."""

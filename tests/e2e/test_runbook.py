@@ -41,6 +41,8 @@ def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case)
     assert case.faults() == []
 
     follow_runbook(case, "notes")  # now it removes what was prepared
+    for cluster in (case.source, case.target):
+        assert "Active" not in cluster.kubectl("get", "namespace", "pm-entrance", "--ignore-not-found")
     assert case.served_by("http://notes.home.arpa/") == "attic"
     assert list(case.judge.faulty_writes()) == []
 

@@ -138,6 +138,7 @@ def is_default_class(storage_class: Mapping[str, Any]) -> bool:
 ENTRANCE = "pm-entrance"  # both sides: the namespace of the entrance, and its Deployment, Service and Secret
 AUTHORITY = "pm-authority"  # source, in that namespace: the Secret that signs the certificates of entrances and relays
 RELAY_PRIORITY = "pm-relay"  # the PriorityClass of relays on a cluster whose fences are quotas
+DETOUR = f"{ENTRANCE}-detour"  # the second Service of an entrance
 ENTRANCE_LABEL = "portkey-migrate.io/entrance"  # of the Pods of an entrance
 RELAY_LABEL = "portkey-migrate.io/relay"  # of the Pods of a relay; the value is `Relay.name`
 RELAY_STATE_LABEL = "portkey-migrate.io/relay-state"  # of the same Pods: `active` or `standby`

@@ -9,7 +9,7 @@ from typing import ClassVar
 from portkey_migrate.apps.network.plugins import may_have_cilium
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import AUTHORITY, ENTRANCE, MADE_BY_FIELD
+from portkey_migrate.core.cluster.names import AUTHORITY, DETOUR, ENTRANCE, MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
@@ -104,7 +104,7 @@ class MakeDetour(MakeEntranceService):
     """Opens a second node port, at which each node leads to the entrance. Relays use it if that runs only on nodes that they do not know."""
 
     kind = "entrance-detour"
-    object_name = f"{ENTRANCE}-detour"
+    object_name = DETOUR
     on_rollback = OnRollback.NOTHING  # it ends with the namespace, which a move of an earlier release may delete
     traffic_policy: ClassVar[str] = "Cluster"
     pod_port: ClassVar[int] = haproxy.DETOUR_PORT

@@ -1,7 +1,7 @@
 """Reads the end of a container's log, in two ways that must not be mixed.
 
 `log_end` is for people: its lines are masked and cut. It must only be shown to the operator, because no filter finds every secret.
-`log_records` is for `migrate`: it returns what a helper Pod has printed, unchanged. A text in a record goes through `for_display` before it is shown.
+`log_records` and `log_since` are for `migrate`: they return what a helper Pod has printed, unchanged. To show it, use `for_display`.
 """
 
 from __future__ import annotations
@@ -36,6 +36,11 @@ class LogRecords(TypedDict):
     forbidden: bool
 
 
+class LogText(TypedDict):
+    text: str
+    problem: str  # why the log cannot be read
+
+
 class ContainerLogs(Reader):
     """The part of `api.Kube` that reads logs."""
 
@@ -60,6 +65,13 @@ class ContainerLogs(Reader):
             with suppress(ValueError):
                 records.append(json.loads(line))
         return {"records": tuple(record for record in records if isinstance(record, dict)), "problem": "", "forbidden": False}
+
+    def log_since(self, *, namespace: str, pod: str, container: str, seconds: int) -> LogText:
+        """All that a container has printed in the last seconds."""
+        log = self._log(namespace, pod, {"container": container, "sinceSeconds": str(max(seconds, 1))}, _RECORDS_TIMEOUT)
+        if log.status != _OK:
+            return {"text": "", "problem": _problem(log)}
+        return {"text": log.body.decode("utf-8", "replace"), "problem": ""}
 
     def for_display(self, *, namespace: str, lines: Sequence[str]) -> ShownLines:
         """The lines without the values of the namespace's Secrets, each cut to a length that can be shown."""

@@ -110,6 +110,11 @@ def _log_failures(where: str) -> str:
 """
 
 
+def count_unconnected(log: str) -> int:
+    """The connections in a log for which each attempt was refused or got no answer."""
+    return log.count(": state SC after ") + log.count(": state sC after ")
+
+
 def server_name(side: str, first_label: str) -> str:
     """A name of the entrance of a side. A relay puts the port that it wants in front."""
     return f"{first_label}.{side}.entrance.invalid"

@@ -7,6 +7,7 @@ import math
 from collections.abc import Mapping, Sequence
 from functools import partial
 from http import HTTPStatus
+from itertools import product
 from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
@@ -20,7 +21,8 @@ from portkey_migrate.core.text import count, duration
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.traffic.relays import haproxy
 from portkey_migrate.traffic.relays.cilium_rules import once_cilium_follows
-from portkey_migrate.traffic.relays.objects import own_pods
+from portkey_migrate.traffic.relays.entrance import SIDES
+from portkey_migrate.traffic.relays.objects import own_pods, relay_pods
 from portkey_migrate.traffic.relays.steps import LeadBack, Settle
 
 #: Seconds without a new connection on the way back. Until then, some node or ingress controller still leads to the relay.
@@ -31,7 +33,7 @@ _NEXT_TRY = 5.0
 
 
 class Tally(NamedTuple):
-    """What one Pod of an entrance says about the connections to an app since its downtime began (`count_waits.lua`)."""
+    """What one Pod of an entrance or a relay says about the connections to an app since its downtime began (`count_waits.lua`)."""
 
     held: int | None = None  # they wait now. None: the Pod has not said it
     waited: int = 0  # and were let through
@@ -66,8 +68,12 @@ class CountConnections(Settle):
         if left > 0 and (reason := _reason_to_wait(far, near)):
             pace = _NEXT_TRY if any(tally.held is None for tally in far) else _NEXT_LOOK
             return not_yet(reason, None, "connections to reach the app", **{RETRY_AFTER: min(pace, left)})
-        why = _why_counts_mislead(context)
-        return _not_counted(why) if why else _counted([*far, *near])
+        if why := _why_counts_mislead(context):
+            return _not_counted(why)
+        tallies = [*far, *near]
+        if not any(tally.gap for tally in tallies):
+            tallies += _ask_relays(context)
+        return _counted(tallies)
 
 
 def _why_counts_mislead(context: Context) -> str:
@@ -109,9 +115,33 @@ def _not_counted(why: str) -> CheckResult:
     return ok(f"connections not counted: {why}", waited=None, longest_wait=None, given_up=None, still_waiting=None)
 
 
-def _ask_entrance(side: Side, context: Context) -> Sequence[Tally]:
+def _seconds_to_count(context: Context) -> int:
     since = context.migration.start_of_downtime()
-    seconds = math.ceil(max((context.now() - since).total_seconds(), 0) if since else context.plan.connection_wait)
+    return math.ceil(max((context.now() - since).total_seconds(), 0) if since else context.plan.connection_wait)
+
+
+def _ask_relays(context: Context) -> Sequence[Tally]:
+    """A connection that reaches no entrance is in the log of its relay. A NetworkPolicy of the app could keep a request from that Pod."""
+    seconds = _seconds_to_count(context)
+    readers = []
+    try:
+        for side, relay in product(SIDES, inventory_of(context).relays):
+            pods = (pod for pod in relay_pods(context, side, relay) if value_at(pod, "status.podIP"))
+            readers += [partial(_read_relay, side, pod["metadata"], seconds, context) for pod in pods]
+        return context.in_parallel(readers)
+    except Unreachable as error:
+        return [Tally(gap=error.what)]
+
+
+def _read_relay(side: Side, metadata: Mapping[str, Any], seconds: int, context: Context) -> Tally:
+    log = kube_of(context, side).log_since(namespace=metadata["namespace"], pod=metadata["name"], container="relay", seconds=seconds)
+    if log["problem"]:
+        return Tally(gap=f"the log of a relay cannot be read ({log['problem']})")
+    return Tally(given_up=haproxy.count_unconnected(log["text"]))
+
+
+def _ask_entrance(side: Side, context: Context) -> Sequence[Tally]:
+    seconds = _seconds_to_count(context)
     try:
         pods = [pod for pod in own_pods(context, Ref(side, "Deployment", ENTRANCE, ENTRANCE)) if value_at(pod, "status.podIP")]
         tallies = context.in_parallel([partial(_ask_pod, side, pod, seconds, context) for pod in pods])

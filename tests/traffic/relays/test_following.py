@@ -36,6 +36,7 @@ def context():
         entrance["metadata"]["uid"] = "1"
         system.put(entrance)
         system.proxy = lambda **_: says()
+        system.log_since = lambda **_: {"text": "", "problem": ""}
     return context
 
 
@@ -81,6 +82,13 @@ def test_an_entrance_that_does_not_say_leads_back_for_the_whole_wait_and_is_not_
     result = count(context)
     assert why in result.message
     assert (result.values, context.clock.at) == (NOT_COUNTED, PAUSE + WAIT)
+
+
+@pytest.mark.parametrize(("problem", "given_up"), [("", 2), ("forbidden", None)])
+def test_connections_that_reach_no_entrance_are_given_up(context, problem, given_up):
+    lines = (f"connection to port 80 through entrance-1: state {state} after 15 retries" for state in ("SC", "--", "sC", "CD"))
+    context.systems["source"].log_since = lambda **_: {"text": "\n".join(lines), "problem": problem}
+    assert count(context).values["given_up"] == given_up
 
 
 def test_a_restarted_entrance_is_not_counted_as_zero(context):

@@ -245,7 +245,9 @@ def test_an_entrance_logs_only_the_connections_that_fail(site):
 def test_a_relay_logs_a_connection_that_reaches_no_entrance(site):
     site.relay(changes=retries(0))
     assert site.call(site.ports[0]) == b""
-    assert f"connection to port {site.ports[0]} through entrance-1: state SC" in site.first_log_line(RELAY)
+    line = site.first_log_line(RELAY)
+    assert f"connection to port {site.ports[0]} through entrance-1: state SC" in line
+    assert haproxy.count_unconnected(line) == 1
 
 
 def test_a_relay_does_not_use_the_entrance_of_its_own_cluster(site):

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from portkey_migrate.core.cluster.names import DETOUR, FENCE, identifying_fields
+from portkey_migrate.core.cluster.names import DETOUR, ENTRANCE, FENCE, identifying_fields
 from portkey_migrate.core.cluster.workloads import LAST_RUN
 from portkey_migrate.core.model import Change, Ref, unflatten
 from portkey_migrate.core.text import shell_line
@@ -21,7 +21,7 @@ from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS
 
 _OPTIONS = '{"apiVersion":"v1","kind":"DeleteOptions","propagationPolicy":"Background","preconditions":{"uid":"%s"}}'
 #: Objects that every namespace contains, and ours that end with their namespace, as `kubectl get -o name` prints them.
-_ALWAYS_THERE = f"configmap/kube-root-ca[.]crt|serviceaccount/default|resourcequota/{FENCE}|(service|endpointslice.*)/{DETOUR}(-.*)?"
+_ALWAYS_THERE = f"configmap/kube-root-ca[.]crt|serviceaccount/default|resourcequota/{FENCE}|service/{DETOUR}|(pod|endpointslice.*)/{ENTRANCE}-.*"
 
 
 def delete_command(change: Change, kubectl: Sequence[str], kind: Kind) -> list[str]:

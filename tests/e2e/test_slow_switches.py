@@ -108,7 +108,7 @@ def faults_with_freezes(case, app, command, waits):
 
 def test_no_request_fails_while_cilium_is_frozen_at_each_switch(case, slow_switches):
     if not case.target.has_cilium:
-        pytest.skip("needs Cilium")
+        pytest.skip("kube-proxy has no agent of Cilium to freeze")
     slow_switches("2m", "notes", "blog")
     for cluster in case.clusters:
         cluster.kubectl("apply", f"--filename={CASES / 'callers.yaml'}")

@@ -37,7 +37,7 @@ def once_it_holds(site, number):
     until = time.monotonic() + 60
     while (tally := ask(site)).held != number:
         assert time.monotonic() < until, tally
-        time.sleep(0.02)
+        time.sleep(0.02)  # HAProxy can only be polled
     return tally
 
 
@@ -49,7 +49,7 @@ def test_connections_are_held_until_the_app_accepts_them_although_it_is_silent(s
     callers = [site.send(site.ports[1], b"write") for _ in range(5)]
     once_it_holds(site, 5)
     assert ask(site, ["pm-to-web"]).held == 0
-    time.sleep(1.1)
+    time.sleep(1.1)  # a wait counts from one second on
     app = site.listen(DATABASE, site.ports[1])
     tally = once_it_holds(site, 0)
     assert (tally.waited, tally.given_up) == (5, 0)

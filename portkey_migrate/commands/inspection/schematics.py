@@ -15,7 +15,8 @@ from portkey_migrate.core.model.boards import Board
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.yaml_writer import value
 from portkey_migrate.systems.talos.documents import SCHEMATIC
-from portkey_migrate.systems.talos.schematics import FACTORY, FOR_PCS, Schematic, file_of_board
+from portkey_migrate.systems.talos.factory import Build
+from portkey_migrate.systems.talos.schematics import FOR_PCS, Schematic, file_of_board
 
 _WITH_NVIDIA = "talos/schematic-nvidia.yaml"
 #: Each driver, and how the resources, labels of nodes and devices begin that show a need for it.
@@ -60,7 +61,7 @@ def _platform(machine: Machine) -> str:
 
 
 def _installer(schematic: Schematic, platform: str) -> str:
-    return f"{FACTORY}/{platform}-installer/{schematic.id}:{PROPOSED_TALOS}"
+    return Build(schematic.id, PROPOSED_TALOS, platform).installer
 
 
 def _schematic(extensions: Collection[str], board: Board | None) -> Schematic:
@@ -73,8 +74,8 @@ def _text(reasons: Mapping[str, str], board: Board | None, machines: Sequence[Ma
     schematic = _schematic(reasons, board)
     images = set()
     for machine in machines:
-        file = "metal-arm64.raw.xz" if board else f"{_platform(machine)}-{machine.architecture}.iso"
-        images |= {_installer(schematic, _platform(machine)), f"https://{FACTORY}/image/{schematic.id}/{PROPOSED_TALOS}/{file}"}
+        build = Build(schematic.id, PROPOSED_TALOS, _platform(machine))
+        images |= {build.installer, build.card_url if board else build.iso_url(machine.architecture)}
     lines = ["# The extensions of Talos for what runs on K3s."]
     if images:
         lines += ["# Once this file is uploaded, the Image Factory has the installer and the image to start from:"]

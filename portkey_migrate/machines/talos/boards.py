@@ -8,7 +8,6 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
@@ -19,9 +18,9 @@ from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.talos.configuration import NO_EXTENSIONS, installer_of
+from portkey_migrate.systems.talos.factory import METAL, Build
 from portkey_migrate.systems.talos.talosctl import Release
 
-_INSTALLER = re.compile(r"(?P<factory>[\w.:-]+)/(metal-)?installer/(?P<schematic>[0-9a-f]{64}):(?P<version>v\d+\.\d+\.\d+[\w.-]*)(@\S+)?")
 _GB = 10**9
 #: Cards that are sold with the same size differ, and an owner writes `disk: 64` for one of 64 GB, which is 7 % less.
 _TOLERANCE = 0.88
@@ -30,35 +29,23 @@ _USUAL_CARD = 32 * _GB
 _PAGE = "docs/reference/machines.md#boards"
 
 
-class Image(NamedTuple):
-    """What the Image Factory builds for a card. It belongs to the node's installer, with which Talos is upgraded later."""
-
-    factory: str
-    release: Release
-
-    @property
-    def url(self) -> str:
-        return f"https://{self.factory}/image/{self.release.schematic}/{self.release.version}/metal-arm64.raw.xz"
-
-
-def image_of(node: Node, plan: Plan) -> Image:
-    """Raises `Blocked` if the node's installer cannot have its overlay."""
+def image_of(node: Node, plan: Plan) -> Build:
+    """The card's image belongs to the installer with which Talos is upgraded later. Raises `Blocked` if that cannot have its overlay."""
     board = BOARDS[node.board]
-    installer = installer_of(node, plan).image
-    found = _INSTALLER.fullmatch(installer)
+    build = Build.of(installer_of(node, plan).image)
     fix = Fix(
         f"choose the {board.title} and your extensions on factory.talos.dev, and set for {node.name} in {node.config or 'phases/migration.yaml'}",
         f"{'image' if node.config else 'installer'}: factory.talos.dev/metal-installer/ID:{plan.target.facts.get('talos', 'VERSION')}",
     )
-    if found is None or found["schematic"] == NO_EXTENSIONS:
+    if build is None or build.platform != METAL or build.variant or build.schematic == NO_EXTENSIONS:
         raise Blocked(f"{node.name} needs an installer of the Image Factory with the overlay {board.overlay}", fix=fix)
     for other in plan.nodes.values():
-        if other.board != node.board and found["schematic"] in installer_of(other, plan).image:
+        if other.board != node.board and build.schematic in installer_of(other, plan).image:
             raise Blocked(f"{node.name} and {other.name} are different kinds of machines, so each needs an installer of its own", fix=fix)
-    if _numbers(found["version"]) < _numbers(board.since):
-        why = f"Talos {found['version']} has no overlay for the {board.title} {node.name}"
+    if _numbers(build.version) < _numbers(board.since):
+        why = f"Talos {build.version} has no overlay for the {board.title} {node.name}"
         raise Blocked(why, fix=Fix(f"set {board.since} or later in `talos` and `installer` of phases/migration.yaml"))
-    return Image(found["factory"], Release(found["version"], found["schematic"]))
+    return build
 
 
 def _numbers(version: str) -> list[int]:
@@ -76,10 +63,10 @@ def disk_with_at_least(gib: int) -> int:
     return math.ceil((gib + 1) / _TOLERANCE)
 
 
-def how_to_write(node: Node, image: Image) -> list[Fix]:
+def how_to_write(node: Node, image: Build) -> list[Fix]:
     return [
         Fix(f"download Talos for the {BOARDS[node.board].title}:"),
-        Fix(to_copy=shell_line(["curl", "-fLo", f"talos-{node.board}.raw.xz", image.url])),
+        Fix(to_copy=shell_line(["curl", "-fLo", f"talos-{node.board}.raw.xz", image.card_url])),
         Fix("write that file with Raspberry Pi Imager (Use custom) or balenaEtcher. Never write it to the card with K3s, which is the way back"),
     ]
 
@@ -112,7 +99,7 @@ def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
     """What the owner has to do before anything stops."""
     image = image_of(node, plan)
     card = f"a new card or disk of at least {least_size(node, hardware) // _GB} GB"
-    statement = f"First write Talos for {node.name} to {card}: download {image.url} and write it with Raspberry Pi Imager or balenaEtcher."
+    statement = f"First write Talos for {node.name} to {card}: download {image.card_url} and write it with Raspberry Pi Imager or balenaEtcher."
     values = {ON_MACHINE: node.name, FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True}
     return warn(f"have {card} with Talos ready", how_to_write(node, image), **values)
 
@@ -121,15 +108,14 @@ def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
 
 
 def compare_release(node: Node, plan: Plan, running: Release) -> CheckResult:
-    image = image_of(node, plan)
-    wanted = image.release
+    wanted = image_of(node, plan)
     if running.version != wanted.version:
         why = f"the card of {node.name} has Talos {running.version}, and the plan has {wanted.version}"
     elif running.schematic != wanted.schematic:
         why = f"the card of {node.name} has the schematic {running.schematic[:12] or 'none'}, and the plan has {wanted.schematic[:12]}"
     else:
         return ok(f"the card has Talos {wanted.version} with the plan's schematic", cluster="talos")
-    return block(why, [*how_to_write(node, image), f"start {node.name} from it"], cluster="talos", **{OWNER_CAN_MEND: True})
+    return block(why, [*how_to_write(node, wanted), f"start {node.name} from it"], cluster="talos", **{OWNER_CAN_MEND: True})
 
 
 def new_card(node: Node, old: Hardware, disks: Sequence[Disk], system_disk: str) -> Disk:

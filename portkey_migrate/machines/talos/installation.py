@@ -14,6 +14,7 @@ from typing import Any
 from portkey_migrate.apps.fence_policy import TEMPLATES
 from portkey_migrate.apps.nodes import k3s_servers
 from portkey_migrate.apps.nodes.k3s_servers import service_of
+from portkey_migrate.apps.nodes.on_talos import ARCHITECTURE, architecture_on_talos
 from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
@@ -23,7 +24,19 @@ from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
 from portkey_migrate.core.model.losses import EDITION_2
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, ON_MACHINE, CheckResult, block, not_yet, ok, skip, unknown, warn, worst_of
+from portkey_migrate.core.model.results import (
+    ABOUT_THE_DRAIN,
+    FOR_THE_QUESTION,
+    ON_MACHINE,
+    CheckResult,
+    block,
+    not_yet,
+    ok,
+    skip,
+    unknown,
+    warn,
+    worst_of,
+)
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos import boards
@@ -36,6 +49,7 @@ from portkey_migrate.systems.talos import install_disk, network
 from portkey_migrate.systems.talos.api import talos_of
 from portkey_migrate.systems.talos.configuration import Installer, installer_of
 from portkey_migrate.systems.talos.documents import documents_in, documents_of, sets_time
+from portkey_migrate.systems.talos.factory import Build
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.systems.talos.schematics import upload_of
 
@@ -86,7 +100,7 @@ def addresses_of_k3s(context: Context) -> set[str]:
 )
 @of_each_machine
 def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """The disk that Talos will erase is known, and can be told from the other disks of the machine. For a board, it names the image to write."""
+    """The disk that Talos will erase is known, and can be told from the other disks of the machine. It names the image for the stick or card."""
     if node.vm:
         yield ok(f"{node.name} gets a new disk")
         return
@@ -99,9 +113,21 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
         yield block(error.what, error.advice)
     else:
         erased = f"Talos will erase {' or '.join(map(str, disks))} of {node.name}"
+        if iso := _iso_of(context, node):
+            yield ok(erased, **{FOR_THE_QUESTION: f"Have a USB stick with {iso} ready.", ABOUT_THE_DRAIN: True})
         is_for_the_evening = context.node is None and any(disk.has_k3s for disk in disks)  # a conversion has a question of its own
         statement = f"{erased}, and then there is no way back. To keep K3s, set `install-disk` in the plan to another disk."
         yield ok(erased, **({FOR_THE_QUESTION: statement} if is_for_the_evening else {}))
+
+
+def _iso_of(context: Context, node: Node) -> str:
+    """The address of the ISO that fits a machine and its installer; "" if it is not known."""
+    build = Build.of(installer_of(node, context.plan).image)
+    if context.machine is not None:
+        labels = context.machine.labels
+    else:
+        labels = next((k3s_servers.labels_of(found) for found in context.list("source", "Node") if found["metadata"]["name"] == node.name), {})
+    return build.iso_url(architecture_on_talos(labels[ARCHITECTURE])) if build is not None and ARCHITECTURE in labels else ""
 
 
 @check(

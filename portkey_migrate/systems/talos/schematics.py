@@ -12,12 +12,11 @@ from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.systems.talos.documents import SCHEMATIC, Document, documents_in
+from portkey_migrate.systems.talos.factory import FACTORY, Build
 
-FACTORY = "factory.talos.dev"
 #: For the PCs of a home that also has VMs. With the guest agent of those, a PC would not complete its start.
 FOR_PCS = "talos/schematic-pc.yaml"
 _FILES = "talos/schematic*.yaml"
-_INSTALLER = re.compile(rf"{re.escape(FACTORY)}/[\w-]+/([0-9a-f]{{64}}):")
 _ARGUMENTS = "customization.extraKernelArgs"
 _EXTENSIONS = "customization.systemExtensions.officialExtensions"
 #: Text that the Factory's YAML library writes without quotes.
@@ -119,7 +118,8 @@ def _file_of(node: Node, *, has_file_for_pcs: bool) -> str:
 
 
 def _id_in(installer: str) -> str | None:
-    return found[1] if (found := _INSTALLER.match(installer)) else None
+    build = Build.of(installer)
+    return build.schematic if build is not None and build.factory == FACTORY else None
 
 
 def _schematics(plan: Plan) -> dict[str, Document]:

@@ -1,4 +1,4 @@
-"""A home on one board moves to real Talos in one evening, after a first try that ends on its old card."""
+"""A home on one board moves to real Talos in one evening, after a first try that ends on its old card. One app has nested folders."""
 
 import pytest
 
@@ -32,11 +32,16 @@ def stop_after_the_installation(home):
 @pytest.mark.timeout(3600)
 def test_old_card_is_the_way_back_and_a_used_one_is_refused(one_board):
     home = one_board
-    home.deploy("notes.yaml")
+    latest = home.source.nodes[0].var / "media/latest"
+    latest.mkdir(parents=True)
+    (latest / "first").write_text("from K3s")
+    home.deploy("notes.yaml", "nested-folders.yaml")
     home.write_plan("--strategy all-at-once")
     home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{REST_SERVER}/home"}})
     stop_after_the_installation(home)
-    assert "metal-arm64.raw.xz" in home.question_with("All apps stop now")
+    question = home.question_with("All apps stop now")
+    assert "metal-arm64.raw.xz" in question
+    assert "claim media-var-media" in question
     home.do("rollback all")
     home.judge.wait_for_requests()
     assert home.served_by("http://notes.home.arpa/") == NAME
@@ -52,5 +57,8 @@ def test_old_card_is_the_way_back_and_a_used_one_is_refused(one_board):
     home.start_new_card(NAME)
     wait_for("the end of the plan", lambda: home.phases_are_closed() or not home.do("advance"), 1800)
     assert "erase it yourself" in home.do("finish -o wide")
-    assert home.faults() == []
+    reading = "print(open('/new/first').read())"
+    assert "from K3s" in home.target.kubectl("exec", "--namespace=media", "deployment/fetcher", "--", "/usr/bin/python3", "-c", reading)
+    # Both Pods write to the one volume on Talos, as they have to the folder.
+    assert [fault for fault in home.faults() if not ("fetcher-" in fault and "player-" in fault)] == []
     assert all(user.saved_ids() for user in home.judge.users.values())

@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.hints import file_lines
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, skip, worst_of
+from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, block, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 
 _OF_OLD_SYSTEM = re.compile(r"((/var)?/run/(k3s|flannel|systemd|docker\.sock)|/var/lib/rancher)(/.*)?")
@@ -40,9 +40,10 @@ def host_paths_exist_on_talos(context: Context) -> CheckResult:
         template = pod_spec(member.kind, context.get(member.ref("source")).object)
         for spec in [template] if template else [pod["spec"] for pod in context.pods(member.ref("source"))]:
             results += _problems(context, ObjectKey(member.kind, member.namespace, member.name), spec)
-    values = {"cluster": "source"}
+    values: dict[str, Any] = {"cluster": "source"}
     if changes := " and ".join(map(change_of_definition, inventory.folders)):
         values[FOR_THE_QUESTION] = f"A manifest that you apply on Talos has to mount {changes}, or the app does not find its files."
+        values[FOR_THE_EVENING] = True
     return worst_of(results, ok("the app mounts no path that Talos lacks")).changed(values=values)
 
 

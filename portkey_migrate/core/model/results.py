@@ -13,6 +13,8 @@ from portkey_migrate.core.text import listed, visible
 
 #: A value of a result: a sentence that `migrate` repeats when it asks the operator to confirm the move.
 FOR_THE_QUESTION = "for_the_question"
+#: A value of a result of an app: that sentence also holds if everything moves at once, where one task asks for all apps.
+FOR_THE_EVENING = "for_the_evening"
 #: A value of a result: it names this known loss (`core/losses.py`), which also a check that otherwise only warns can refuse.
 LOSS = "loss"
 #: A value of a result: that sentence is left out of the question about the disk, which comes after the machine has left K3s.

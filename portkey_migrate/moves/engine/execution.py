@@ -14,7 +14,7 @@ from portkey_migrate.core.errors import ExternalChange, NotVerified, OutcomeUnkn
 from portkey_migrate.core.events import Event, EventHandler
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import Inventory
-from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, LOSS
+from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_EVENING, FOR_THE_QUESTION, LOSS
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.downtime import seconds_until_rollback
 from portkey_migrate.journal import outages
@@ -76,7 +76,7 @@ class MoveHooks(Hooks):
         question = fill_in(text, downtimes_of(self.subjects, self.subject.id), self.method, self.subjects.plan.connection_wait)
         facts, asking = parts_of_question(question)
         of_trial = for_the_question(self.subjects, self.subject) if self.transition.direction == "forward" else []
-        return " ".join([facts, *self._statements_of_checks(), *self._losses_of_apps(), *of_trial]) + asking
+        return " ".join([facts, *self._statements_of_checks(), *self._statements_of_apps(), *of_trial]) + asking
 
     def _statements_of_checks(self) -> list[str]:
         """They are read from the journal, because a check can have run in an earlier command, while K3s still answered."""
@@ -88,14 +88,14 @@ class MoveHooks(Hooks):
             results = [result for result in results if result and ABOUT_THE_DRAIN not in result.values]
         return list(dict.fromkeys(str(result.values[FOR_THE_QUESTION]) for result in results if result and FOR_THE_QUESTION in result.values))
 
-    def _losses_of_apps(self) -> list[str]:
+    def _statements_of_apps(self) -> list[str]:
         """If everything moves at once, one task asks for all apps."""
         if self.subject.kind != "task" or not self.method.outage_states:
             return []
         sentences = []
         for app in self.subjects.plan.apps:
             results = (record.result for record in self.subjects.journal.entry_checks(f"app/{app}"))
-            sentences += [f"{app}: {result.values[FOR_THE_QUESTION]}" for result in results if LOSS in result.values]
+            sentences += [f"{app}: {result.values[FOR_THE_QUESTION]}" for result in results if result.values.keys() & {LOSS, FOR_THE_EVENING}]
         return sentences
 
     def seconds_until_rollback(self) -> float | None:

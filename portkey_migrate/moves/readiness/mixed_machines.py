@@ -22,7 +22,7 @@ from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
 from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.losses import EDITION_3
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.machines.drain import pods_on
@@ -119,7 +119,7 @@ def _doubt(start: _Start, builds: Mapping[str, Builds]) -> CheckResult | None:
         if untried := sorted({*map(architecture_of, start.nodes)} - {"", *builds[image].architectures}):
             what = f"it is not known whether {image} is built for {' and '.join(untried)}"
             fix = f"if it is not, give the workload a node selector for {ARCHITECTURE}"
-            return warn(f"{what}: {builds[image].doubt}", fix, cluster="both", **{FOR_THE_QUESTION: f"I{what[1:]}."})
+            return warn(f"{what}: {builds[image].doubt}", fix, cluster="both", **{FOR_THE_QUESTION: f"I{what[1:]}.", FOR_THE_EVENING: True})
     return None
 
 

@@ -43,6 +43,16 @@ def test_cilium_of_talos_serves_the_gateway(load, machines, all_at_once):
     assert home.findings() == {}
 
 
+@STRATEGIES
+def test_certificate_from_another_namespace_comes_with_its_grant(load, machines, all_at_once):
+    listener = {**LISTENERS[0], "tls": {"certificateRefs": [{"name": "wildcard", "namespace": "certs"}]}}
+    allowed = {"from": [{"group": API, "kind": "Gateway", "namespace": "gateway"}], "to": [{"group": "", "kind": "Secret"}]}
+    grant = f"ReferenceGrant.{API}/certs/for-gateway"
+    home = load(machines, "cilium-gateway", *gateway_with(listeners=[listener]), manifest("Secret/certs/wildcard"), manifest(grant, allowed))
+    assert "for-gateway" not in home.init(all_at_once=all_at_once)
+    assert {grant, "Secret/certs/wildcard"} < copies(home)
+
+
 def test_definitions_that_are_new_enough_are_copied_before_cilium(load):
     names = ("backendtlspolicies", "gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants", "tlsroutes")
     home = load("three-machines", "cilium-gateway", *(definition(name, "v1.6.1") for name in names))

@@ -62,6 +62,8 @@ class Ownership:
         for key in filter(self._binds_deleted_accounts, index.of_kind("RoleBinding", "ClusterRoleBinding")):
             self.users.setdefault(key, {PLATFORM})
         self._assign_the_rest()
+        for key in of_platform:  # a Gateway needs a grant for a certificate in another namespace
+            self._spread(PLATFORM, (other for other in self._companions(key) if short_kind(other) == "ReferenceGrant" and other not in self.users))
 
     def share_external_services(self, external: ExternalServices) -> None:
         """Gives an app the external Services of its routes. This comes last, so that the apps beside such a Service keep it."""

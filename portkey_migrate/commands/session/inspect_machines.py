@@ -31,10 +31,11 @@ class Unread(TypedDict):
 
 
 def read_vms(connections: Connections, names: Collection[str]) -> dict[str, Any]:
-    """The VMs of the machines by name: {id, host, config}. A VM can have the name of its node without the domain."""
+    """The VMs of the machines by name: {id, host, config}. A VM can have the name of its node without the domain, and with capitals."""
     proxmox = cast("Proxmox", connections.system("proxmox"))
     vms = proxmox.vms()
-    ids = {vm["name"]: id_ for id_, vm in vms.items()}
+    running_last = sorted(vms, key=lambda id_: vms[id_]["status"] == "running")  # a restored backup has the name of its original
+    ids = {vms[id_]["name"].lower(): id_ for id_ in running_last}
     short_names = [name.partition(".")[0] for name in names]
     found = {}
     for name, short_name in zip(names, short_names, strict=True):

@@ -65,6 +65,8 @@ def checked(objects, *, edition=3, hidden=(), volumes=(), zone="UTC", volume_typ
         (with_velero(TODAY, backup="deleted"), "warn", "Velero has uploaded none of these files"),
         (with_velero(TODAY, snapshotID="", message="volume was empty"), "warn", "volume was empty"),
         (with_velero(TODAY, phase="Failed"), "warn", "no backup of notes/data yet"),
+        ([*with_velero(OLD), PARTLY], "block", "next is PartiallyFailed"),
+        ([*with_velero(OLD), PARTLY, velero_upload(TODAY, "next", uid="other")], "warn", "no Schedule"),
         ([*with_velero(OLD), PARTLY, velero_upload(TODAY, "next")], "ok", "is 9h"),
         ([*with_velero(OLD), PARTLY, velero_upload(TODAY, "next", phase="Failed", message="timed out")], "block", "timed out"),
         ([*with_velero(OLD), velero_backup(TODAY, "next", phase="Failed", failureReason="denied"), velero_upload(TODAY, "next")], "block", "denied"),

@@ -93,7 +93,8 @@ def _of_claim(claim: Object, runs: Sequence[_Run], schedules: Sequence[Object]) 
 def _includes(schedule: Object, uid: str, runs: Sequence[_Run]) -> bool:
     """Whether the next run of a Schedule can save a claim. Its last one tells that better than its filters (facts/velero#schedules)."""
     for run in reversed(runs):
-        if run.is_of(schedule) and run.can_be_restored:
+        has_failed_early = value_at(run.backup, "status.phase") != "Completed" and not run.uploads
+        if run.is_of(schedule) and run.can_be_restored and not has_failed_early:
             has_failed = any(value_at(upload, "status.phase") != "Completed" for upload in run.uploads.get(uid, ()))
             return has_failed or bool(run.saved(uid))
     return False

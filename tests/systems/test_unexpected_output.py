@@ -1,5 +1,6 @@
 """A program that exits with 0 and prints something changed, empty or cut off turns no guard off."""
 
+import shutil
 import subprocess
 from unittest.mock import Mock
 
@@ -122,6 +123,14 @@ def test_missing_program_does_not_show_that_a_disk_is_absent(line, program, noth
         return subprocess.run(["/bin/sh", "-c", script], capture_output=True, check=False).returncode
 
     assert (status(nothing_found), status(127)) == (0, 1)
+
+
+@pytest.mark.world("subprocess")
+@pytest.mark.skipif(not shutil.which("blkid"), reason="needs util-linux")
+def test_file_system_without_a_uuid_is_located():
+    output = subprocess.run(["/bin/sh", "-c", mounts.locate("/proc")], capture_output=True, check=True, text=True).stdout
+    location = mounts.Location.parse(output)
+    assert (location.uuid, location.clones) == ("", "")
 
 
 def test_one_failed_start_of_talosctl_is_no_wrong_version():

@@ -33,12 +33,12 @@ class Location(NamedTuple):
 
 
 def locate(folder: str) -> str:
-    """The command for a `Location`. blkid exits with 2 if it finds no device."""
+    """The command for a `Location`. blkid exits with 2 if it finds no device, and refuses the empty UUID of ZFS or NFS."""
     return rf"""path=$(realpath -e -- {quote(folder)}) || exit
 of() {{ findmnt -nlv -o "$1" -T "$path" | tail -n 1; }}
 mount=$(of TARGET) device=$(of SOURCE) uuid=$(of UUID)
 partitions=$(lsblk -nlp -o NAME,MOUNTPOINT "$(lsblk -dnp -o PKNAME "$device")" | grep -v "^$device " | cut -sd ' ' -f 2-)
-same=$(blkid -c /dev/null -o device -t "UUID=$uuid") || [ $? = 2 ] || exit
+same=$(blkid -c /dev/null -o device -t "UUID=${{uuid:-none}}") || [ $? = 2 ] || exit
 printf '%s\n' "$path" "$mount" "$(of FSTYPE)" "$(of FSROOT)" "$uuid" "$(lsblk -dn -o TYPE "$device")" "$(stat -c '%u:%g %a' "$mount")" \
 "$(findmnt -sfn -o OPTIONS -M "$mount")" "$(echo $partitions $(findmnt -Rnl -o TARGET -M "$mount" | grep -vxF "$mount"))" \
 "$(echo $(echo "$same" | grep -vxF "$device"))"

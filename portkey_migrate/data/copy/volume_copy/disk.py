@@ -44,6 +44,14 @@ def file_system_type() -> int:
     return 0 if _LIBC.statfs(b".", answer) else int.from_bytes(answer.raw[: ctypes.sizeof(ctypes.c_long)], sys.byteorder)
 
 
+def has_inner_mounts() -> bool:
+    """Whether a folder of the volume is a mount of its own, such as a dataset of ZFS. Linux renames no file into it or out of it."""
+    below = os.getcwdb() + b"/"
+    with contextlib.suppress(FileNotFoundError), open("/proc/self/mountinfo", "rb") as mounts:
+        return any(line.split()[4].startswith(below) for line in mounts)
+    return False
+
+
 def birth_time(path: bytes) -> int | None:
     """In nanoseconds. No program can set it. None if the file is gone, or if its file system does not tell."""
     answer = ctypes.create_string_buffer(256)

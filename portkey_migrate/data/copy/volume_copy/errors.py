@@ -41,5 +41,8 @@ def explained(error: CopyError | OSError | sqlite3.Error, side: str, *, keeps: b
         return CopyError(f"The index of the {side} cannot be used: {error}")
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
         return CopyError(f"The volume of the {side} is full", NO_ROOM_TO_KEEP if keeps else NO_ROOM)
+    if error.errno == errno.EXDEV and error.filename2:
+        what = f"{shown(error.filename)} cannot be linked or renamed to {shown(error.filename2)}, which the {side} has on another mount"
+        return CopyError(f"{what}. Where the app runs, replace a hard link between them by a copy, or move the file back")
     where = f": {shown(error.filename)}" if isinstance(error.filename, str | bytes) else ""
     return CopyError(f"{error.strerror or error}{where} (on the {side})")

@@ -80,6 +80,7 @@ class Session:
         while rows := self._channel.receive()["rows"]:
             plan.add(rows)
         may_rename = not self.keeps or (self._kept.by_inode if self._kept else kept.can_follow_renames(index))
+        may_rename = may_rename and not disk.has_inner_mounts()
         plan.complete(differing, untouched_before=min(source.get("proved_at", 0), unfinished.marked_at()), may_rename=may_rename)
         example = plan.example()
         self._refuse_lost_volume(source, plan)

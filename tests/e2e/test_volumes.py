@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from portkey_migrate.apps.gitops.flux.node_folders import claim_in_its_place
 from portkey_migrate.core.model import Volume
 from tests.e2e.case import CASES
@@ -46,6 +48,17 @@ def test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied(case):
     assert case.faults() == []
 
 
+@pytest.fixture
+def class_for_velero(case):
+    """The class of Talos makes `local` volumes, to which the kubelet applies `fsGroup`."""
+    path = "/apis/storage.k8s.io/v1/storageclasses/local-path"
+    annotations = case.target.get(path)["metadata"]["annotations"]
+    case.target.patch(path, {"metadata": {"annotations": {"defaultVolumeType": "local"}}})
+    yield
+    case.target.patch(path, {"metadata": {"annotations": annotations}})
+
+
+@pytest.mark.usefixtures("class_for_velero")
 def test_folders_inside_each_other_share_one_claim(case):
     def in_fetcher(cluster, program):
         return cluster.kubectl("exec", "--namespace=media", "deployment/fetcher", "--", "/usr/bin/python3", "-c", program)
@@ -64,6 +77,8 @@ def test_folders_inside_each_other_share_one_claim(case):
     case.migrate("advance app media --to protected -y")
     assert case.served_by("http://media.home.arpa/") == "cellar"
     assert names(case.target, "/api/v1/namespaces/media/persistentvolumeclaims") == {"media-var-media"}
+    volume = case.target.get("/api/v1/namespaces/media/persistentvolumeclaims/media-var-media")["spec"]["volumeName"]
+    assert "hostPath" in case.target.get(f"/api/v1/persistentvolumes/{volume}")["spec"]
     in_fetcher(case.target, "import os; os.rename('/pool/new/first', '/pool/films/first'); open('/new/second', 'w').write('from Talos')")
     assert "ids" in in_fetcher(case.target, "import os; print(os.listdir('/pool/films'))")
 

@@ -449,7 +449,9 @@ class MakeEmptyClaim(MakeClaim):
             raise Blocked(f"claim {ref.namespace}/{ref.name} is not on the source", check="claim-is-bound")
         copied = context.inventory.copied if context.inventory is not None else ()
         volume = next(volume for volume in copied if (volume.namespace, volume.claim) == (ref.namespace, ref.name))
-        return {MADE_BY_FIELD: context.key, **flatten(spec_of_copy(original, volume, context), "spec")}
+        # For local-path. To a `local` volume the kubelet would apply an `fsGroup` that the folder has never had.
+        of_folder = {"metadata.annotations.volumeType": "hostPath"} if volume.folder and observed.object is None else {}
+        return {MADE_BY_FIELD: context.key, **of_folder, **flatten(spec_of_copy(original, volume, context), "spec")}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return Step.verify(self, change, context)

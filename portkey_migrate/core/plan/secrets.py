@@ -16,13 +16,15 @@ class Certainty(IntEnum):
     A new pattern is at most LIKELY, so that a plan which has loaded goes on loading.
     """
 
-    POSSIBLE = 1  # hidden in messages and logs. It can be prose, or an image such as `external-secrets:v1`
+    POSSIBLE = 1  # hidden in messages and logs. It can be prose, or a name such as `token-server:v1`
     LIKELY = 2  # kept out of Git, and a warning in a plan
     SURE_IN_A_VALUE = 3  # an error in a value of a plan
     SURE = 4  # an error also in a comment, which Git keeps as well
 
 
 _NAME = r"(?:password|passwd|passphrase|pwd|secret|token|(?:api|access|private|secret)[_-]?key)"
+#: The end of the name of an operator. In a message, its tag or its error follows.
+_OPERATOR = r"(?:(?<=sealed-)|(?<=external-))secrets(?:-controller|-webhook|-cert-controller)?:"
 _QUOTE = r"""\\?["']"""  # also that of JSON inside JSON
 _QUOTED = rf"(?P<quote>{_QUOTE})(?:(?!(?P=quote))(?:\\.|[^\\\n]))*(?P=quote)"
 _LITERAL = r"""(?P<secret>(?![$<{\[(/~*])[^\s"'\\,;}\]]{4,})"""  # no variable, placeholder or path
@@ -58,7 +60,7 @@ _SHAPES = {
     Certainty.POSSIBLE: (
         ("://", r"://(?P<secret>[^\s/]*)@"),
         ("", r"""\b(?:bearer|basic)\s+(?P<secret>[^\s"',;]+)"""),
-        ("", rf"(?:{_NAME}|credential|authorization|cookie)[\w.-]*{_IS}(?P<secret>{_QUOTED}|(?:bearer|basic)\s+\S+|\S+)"),
+        ("", rf"(?!{_OPERATOR})(?:{_NAME}|credential|authorization|cookie)[\w.-]*{_IS}(?P<secret>{_QUOTED}|(?:bearer|basic)\s+\S+|\S+)"),
         ("eyj", r"\beyJ[\w-]{8,}\.[\w-]+(?:\.[\w-]*)?"),
     ),
 }

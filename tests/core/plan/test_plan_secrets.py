@@ -149,3 +149,8 @@ def test_public_key_does_not_excuse_its_neighbours():
 
 def test_overlapping_matches_leave_the_text_after_them():
     assert secrets.hide(f"token=ghp_{'a1' * 18} was refused") == "token=*** was refused"
+
+
+@pytest.mark.parametrize("text", ["HelmRelease sealed-secrets: install failed", "external-secrets:v0.9.1", "sealed-secrets-controller: not ready"])
+def test_words_after_the_name_of_an_operator_stay_readable(text):
+    assert secrets.hide(f"{text}, sealed-secrets-key: example-word") == f"{text}, sealed-secrets-key: ***"

@@ -36,7 +36,7 @@ def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case)
     assert paste(case, block_with(case, "notes", " copy-back ")) == 1
     # Not through `case.migrate`, whose judge compares the status: the journal cannot know of this rollback yet.
     assert [case.start(f"{verb} app notes -y").wait() for verb in ("rollback", "advance")] == [3, 3]
-    case.migrate(f"rollback app notes --without-copy --confirm {PLAN_NAME}")
+    assert "changed outside" not in case.migrate(f"rollback app notes --without-copy --confirm {PLAN_NAME}")
     assert case.reports.apps()["notes"]["state"] == "prepared"
     assert case.faults() == []
 

@@ -7,6 +7,7 @@ relay is on standby. Otherwise a connection could circle between the clusters.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import ClassVar
 
@@ -266,6 +267,11 @@ class LeadBack(OfRelay):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         return None if observed.object is None else self._change().after
+
+    def undo_to_send(self, undo: Change, observed: Observation, context: Context) -> Change:
+        """After a rollback by hand, `pm-to` leads to the app again, and nothing is left to undo."""
+        opened = replace(undo, after={**(undo.after or {}), CLOSED_FIELD: None})
+        return opened if opened.compare(observed) == "after" else undo
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         if not change.after:

@@ -191,5 +191,6 @@ def test_copy_of_a_release_gets_a_new_runbook_and_is_not_copied_over_afterwards(
 
         refusal = operator.run_command("rollback", "app", "notes", "-y")
         assert (refusal.code, "--without-copy" in refusal.err) == (3, True), refusal.err
-        outcomes.run(operator, "rollback", "app", "notes", "--without-copy", "--confirm", "attic")
+        recorded = outcomes.run(operator, "rollback", "app", "notes", "--without-copy", "--confirm", "attic")
+        assert "pm-to-notes@source stays" not in recorded.out + recorded.err
         assert operator.states()["app/notes"] == "prepared"

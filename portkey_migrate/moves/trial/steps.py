@@ -273,7 +273,7 @@ class JudgeTrial(TrialStep):
                 return silence.changed(verdict="block") if seconds > self.patience else silence
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
-            return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **_EACH_SECOND)
+            return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **_EACH_SECOND).normal_for(30)
         return CheckResult("ok" if result.outcome == PASSED else "warn", asdict(result), result.outcome)
 
     def _sighting(self, context: Context, seconds: float, pods: Mapping[str, Pod], reports: Mapping[str, Mapping[str, Any]]) -> Sighting:

@@ -58,7 +58,7 @@ def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark
     fetcher.migrate("advance app fetcher --to committed -y")
     assert fetcher.faults() == []
     fetcher.site.set_address("fetcher.home.arpa", fetcher.target.machine.address)
-    ending = fetcher.migrate(f"finish {TYPED}")
+    ending = fetcher.migrate(f"finish -o wide {TYPED}")
     assert STORE in ending
     assert "until you set their tags again: fetcher/fetcher" in ending
     assert [file.read_text() for file in fetched_as_in_the_manual(fetcher, tmp_path).glob("*/config")] == ["old password"]

@@ -88,6 +88,12 @@ class Needs:
         return frozenset(name for name, node in self._k3s_nodes.items() if is_server(node))
 
     @cached_property
+    def too_small(self) -> frozenset[str]:
+        """The machines whose memory cannot hold a control plane, such as a Raspberry Pi 3."""
+        needed = _SYSTEM["memory"] + CONTROL_PLANE["memory"]
+        return frozenset(name for name, node in self._talos_nodes.items() if 0 < quantity(value_at(node, "status.allocatable.memory")) < needed)
+
+    @cached_property
     def not_ready(self) -> frozenset[str]:
         return frozenset(name for name, node in self._k3s_nodes.items() if not is_node_ready(node))
 

@@ -28,7 +28,7 @@ from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
 from portkey_migrate.machines.talos.steps import BOOTSTRAP
 from portkey_migrate.moves.order.needs import Needs
-from portkey_migrate.moves.order.room import NamedMachineError, ObstacleError, Room, is_among
+from portkey_migrate.moves.order.room import TOO_SMALL, NamedMachineError, ObstacleError, Room, is_among
 from portkey_migrate.moves.state_machines.app import STATES
 
 TWO_CONTROL_PLANES = "Talos has two control planes for {}, and its API stops if either is lost"
@@ -126,7 +126,7 @@ class _Walk:
                     if _includes(item, "committed"):
                         self._clock.wait_for(item.subject)
             self._clock.now += phase.soak
-        if doubts := "; ".join(filter(None, (accepted, self._never_committed(), self._two_control_planes()))):
+        if doubts := "; ".join(filter(None, (accepted, self._never_committed(), self._two_control_planes(), self._small_control_planes()))):
             return warn(doubts, cluster="both")
         return ok("both clusters have room at each point of the plan", cluster="both")
 
@@ -168,6 +168,11 @@ class _Walk:
         with_data = (name for name, app in self.needs.apps.items() if any(data.machines & converted for data in app.data))
         apps = [app for app in with_data if not self._reached(f"app/{app}", "committed")]
         return f"no phase commits {listed(apps)}, so the machines with their data stay in K3s until you commit them" if apps else ""
+
+    def _small_control_planes(self) -> str:
+        """Only a warning: earlier releases have written such plans, and requests of memory do not prove that a control plane fails."""
+        small = sorted(self.needs.too_small.intersection(self._control_planes))
+        return f"{TOO_SMALL.format(listed(small))}: set `becomes: worker`, and begin with a larger machine" if small else ""
 
     def _two_control_planes(self) -> str:
         joins = [*self._control_planes.values()] if not self.needs.joined else []

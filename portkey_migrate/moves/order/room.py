@@ -22,6 +22,7 @@ from portkey_migrate.traffic.relays.objects import ENTRANCE_REPLICAS, RESOURCES
 
 _RELAY, _COPY = requests_of({"spec": {"containers": [{"resources": RESOURCES}]}}), {"cpu": 0.01, "memory": 64 * MIB, "pods": 1}
 _AT_ONCE = "move everything at once (`migrate init --strategy all-at-once`)"
+TOO_SMALL = "the memory of {} is too small for a control plane of Talos"
 #: What Pods are for, and their app; "": they have none.
 Group = tuple[str, str]
 PODS, _RELAYS, _COPIES = "Pods", "relays", "copies"
@@ -175,6 +176,12 @@ class Room:
         if all(map(self.kept_by, self.k3s.free)):
             what += ". Each other machine has data too" + (f", and Ceph runs on {listed(sorted(self.needs.ceph))}" if self.needs.ceph else "")
         return ObstacleError(what, *ways_out)
+
+    def require_control_plane(self, machine: str) -> None:
+        """The first machine of Talos has to be one."""
+        if not self.talos.free and machine in self.needs.too_small:
+            evening = [_AT_ONCE] if self.needs.talos.keys() - self.needs.too_small else []
+            raise ObstacleError(TOO_SMALL.format(machine), "add a machine with at least 2 GB", *evening)
 
     def join(self, machine: str, *, is_control_plane: bool) -> None:
         self.talos.free.setdefault(machine, without(self.needs.talos[machine], CONTROL_PLANE if is_control_plane else {}))

@@ -92,7 +92,10 @@ class Search:
 
     def at_once(self) -> Order:
         """All machines join before the first app starts. The demanding apps go first if they would find no room later."""
-        machines, needs = self.without_counting().machines, replace(self.needs, counts_claims=False)
+        machines = self.without_counting().machines
+        first = min(machines, key=lambda name: name in self.needs.too_small)
+        machines.sort(key=lambda name: name != first)
+        needs = replace(self.needs, counts_claims=False)
         choices = ([Wave(tuple(machines), tuple(apps)), Wave((), ())] for apps in (self.apps, sorted(self.apps, key=self._demands)))
         preferred, by_demands = (Order(waves, self._control_planes(waves), {}) for waves in choices)
         return by_demands._replace(obstacle=_obstacle(by_demands, needs)) if _obstacle(preferred, needs) else preferred
@@ -139,12 +142,13 @@ class Search:
                 further = None if suffices(found) else next(self._conversions(further, self.machines), None)
 
     def _conversions(self, begun: _Begun, machines: Sequence[str]) -> Iterator[_Begun]:
-        """The roles are chosen at the end, so each machine keeps room for a control plane."""
+        """The roles are chosen at the end, so each machine that can be a control plane keeps room for one."""
         for machine in (machine for machine in machines if machine in begun.room.k3s.free):
             with suppress(ObstacleError):
                 room = begun.room.copy()
                 waiting = room.leave(machine, partial(self._has_to_wait, room, machine))
-                room.join(machine, is_control_plane=True)
+                room.require_control_plane(machine)
+                room.join(machine, is_control_plane=machine not in self.needs.too_small)
                 yield _Begun(room, begun.waves, {**begun.waiting, machine: waiting}, (*begun.machines, machine))
 
     def _has_to_wait(self, room: Room, machine: str, group: Group, pod: Pod) -> bool:
@@ -206,7 +210,7 @@ class Search:
     def _control_planes(self, waves: Sequence[Wave]) -> list[str]:
         """One or three. With two, etcd stops when either is lost (facts/etcd#two-members), so the second and the third join in one wave."""
         joins = {machine: n for n, wave in enumerate(waves) for machine in wave.machines}
-        pairs = combinations([*joins][1:], 2)
+        pairs = combinations([machine for machine in [*joins][1:] if machine not in self.needs.too_small], 2)
         small = {machine for machine in joins if self.needs.talos[machine].get("memory", 0.0) < _LITTLE_MEMORY}
 
         def drawbacks(pair: tuple[str, str]) -> tuple[int, int, int]:
@@ -236,6 +240,7 @@ def _obstacles(order: Order, needs: Needs) -> Iterator[tuple[str, ObstacleError]
             try:
                 if needs.plan.all_at_once is None:
                     room.leave(machine, partial(is_among, order.waiting.get(machine, ())))
+                room.require_control_plane(machine)
                 room.join(machine, is_control_plane=machine in order.control_planes)
             except ObstacleError as obstacle:
                 yield f"node/{machine}", obstacle

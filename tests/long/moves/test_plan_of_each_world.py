@@ -67,6 +67,24 @@ def test_plan_with_a_retired_machine_reaches_its_end(tmp_path, is_agent):
     assert [node["state"] for node in document["nodes"]] == ["joined", "joined"]
 
 
+def test_evening_can_begin_with_the_only_server(tmp_path):
+    """Its agent is too small for a control plane."""
+    agent = {"ip": "192.168.1.11", "cpu": "4", "memory": "906Mi", "agent": True}
+    world = tmp_path / "world.yaml"
+    world.write_text(json.dumps({"like": "solo", "name": "small-agent", "clusters": {"source": {"nodes": {"tiny": agent}}}}))
+    folder = tmp_path / "home"
+    folder.mkdir()
+    with lab_operator(tmp_path, str(world), folder) as operator:
+        assert operator.run_command("init", "--strategy", "all-at-once").code == 0
+    answer(folder)
+    settings = folder / "phases" / "migration.yaml"
+    settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1."))
+    assert load(folder).nodes["tiny"].becomes == "worker"
+    document = rehearse("all", home=folder, world=str(world), folder=tmp_path / "run")
+    assert_all_has_moved(document)
+    assert [node["state"] for node in document["nodes"]] == ["joined", "joined"]
+
+
 def failed_previews(operator):
     """What `plan` and `preflight` print for each subject for which they neither answer nor refuse."""
     plan = load(operator.home)

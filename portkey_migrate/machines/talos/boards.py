@@ -19,6 +19,7 @@ from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.talos.configuration import NO_EXTENSIONS, installer_of
 from portkey_migrate.systems.talos.factory import METAL, Build
+from portkey_migrate.systems.talos.schematics import overlays_by_id
 from portkey_migrate.systems.talos.talosctl import Release
 
 _GB = 10**9
@@ -37,7 +38,8 @@ def image_of(node: Node, plan: Plan) -> Build:
         f"choose the {board.title} and your extensions on factory.talos.dev, and set for {node.name} in {node.config or 'phases/migration.yaml'}",
         f"{'image' if node.config else 'installer'}: factory.talos.dev/metal-installer/ID:{plan.target.facts.get('talos', 'VERSION')}",
     )
-    if build is None or build.platform != METAL or build.variant or build.schematic == NO_EXTENSIONS:
+    overlays = {NO_EXTENSIONS: "", **overlays_by_id(plan)}
+    if build is None or build.platform != METAL or build.variant or overlays.get(build.schematic, board.overlay) != board.overlay:
         raise Blocked(f"{node.name} needs an installer of the Image Factory with the overlay {board.overlay}", fix=fix)
     for other in plan.nodes.values():
         if other.board != node.board and build.schematic in installer_of(other, plan).image:

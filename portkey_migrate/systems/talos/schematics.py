@@ -97,6 +97,11 @@ def upload_of(plan: Plan, installer: str) -> str:
     return next((_upload(file) for file, document in _schematics(plan).items() if id_of(document) == _id_in(installer)), "")
 
 
+def overlays_by_id(plan: Plan) -> dict[str, str]:
+    """The overlay of each schematic beside the plan; "" if it has none."""
+    return {id_of(document): Schematic.of(document).overlay_name for document in _schematics(plan).values()}
+
+
 def edited_schematics(plan: Plan) -> Iterator[tuple[str, str]]:
     """Each file whose machines have an installer that was built from something else, with a message."""
     schematics = _schematics(plan) if plan.is_blocked_by(EDITION_3) else {}  # owners of earlier plans have chosen the ID themselves

@@ -75,6 +75,14 @@ def test_installer_that_cannot_have_the_overlay_is_refused(nodes, why):
         boards.image_of(nodes[0], plan_with(*nodes))
 
 
+def test_installer_from_the_schematic_of_another_board_is_refused(tmp_path):
+    (tmp_path / "talos").mkdir()
+    (tmp_path / "talos/schematic-rpi_generic.yaml").write_text("overlay: {image: siderolabs/sbc-raspberrypi, name: rpi_generic}")
+    pi = node(installer=INSTALLER.replace("a" * 64, "ee21ef4a5ef808a9b7484cc0dda0f25075021691c8c09a276591eedb638ea1f9"))
+    with pytest.raises(Blocked, match="with the overlay rpi_5"):
+        boards.image_of(pi, replace(plan_with(pi), home=str(tmp_path)))
+
+
 def test_board_that_runs_an_iso_gets_no_configuration():
     with pytest.raises(Blocked, match="has not started from a card"):
         boards.new_card(node(), OLD, OLD.disks, "")

@@ -77,6 +77,15 @@ def _digests(pod: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     return ((name, digest(image)) for name, image in image_ids(pod).items() if not _IMPORTED.match(image))
 
 
+def images_from_the_disk(pod: Mapping[str, Any]) -> Iterator[str]:
+    """The images of a Pod that its node has not pulled. With `Always`, a registry has answered for an imported one."""
+    imported = {name for name, image in image_ids(pod).items() if _IMPORTED.match(image)}
+    for container in containers_of(pod["spec"]):
+        policy = container.get("imagePullPolicy")
+        if policy == "Never" or (policy != "Always" and container["name"] in imported):
+            yield container["image"]
+
+
 def image_ids(pod: Mapping[str, Any]) -> dict[str, str]:
     """Container → the image from which the kubelet has created it."""
     statuses = (status for part in ("initContainerStatuses", "containerStatuses") for status in value_at(pod, f"status.{part}") or [])

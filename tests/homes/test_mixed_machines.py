@@ -104,3 +104,23 @@ def test_files_of_postgresql_do_not_move_from_32_bits(load):
     give_attic_32_bits(home)
     build_images_for(home, "arm", "arm64")
     assert "restore a dump" in fix_of(home, CHECK)
+
+
+@pytest.mark.parametrize("all_at_once", [False, True])
+def test_taint_keeps_an_app_from_the_machine_without_its_image(load, all_at_once):
+    home = load("boards")
+    home.k3s.objects["Node", "", "cellar"]["spec"] = {"taints": [{"key": "pc", "effect": "NoSchedule"}]}
+    build_images_for(home, "arm64")
+    home.init(all_at_once=all_at_once)
+    assert CHECK not in blocks(home, "app", "notes")
+
+
+def test_drain_names_an_image_that_only_its_machine_may_have(load):
+    notes = workload("Deployment/notes/notes", image="notes:built-here")
+    pods_of(notes)["containers"][0]["imagePullPolicy"] = "Never"
+    home = load("three-machines", manifest("Namespace//notes"), notes)
+    home.init()
+    home.k3s.put(with_pods(notes, nodeName="cellar"))
+    (result,) = (result for result in home.preflight("node", "cellar") if result["check"] == CHECK)
+    assert result["verdict"] == "warn"
+    assert "notes:built-here" in result["why"]

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.nodes.on_talos import labels_on_talos, planned_labels
+from portkey_migrate.apps.nodes.k3s_servers import own_taints
+from portkey_migrate.apps.nodes.on_talos import kept_taints, labels_on_talos, planned_labels
 from portkey_migrate.core import yaml_writer
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix, file_lines
@@ -21,7 +22,7 @@ def talos_runs(context: Context) -> bool:
 
 
 def talos_nodes(context: Context) -> Sequence[Manifest]:
-    """A node that does not exist yet has only its name and its labels."""
+    """A node that does not exist yet has only its name, its labels and its taints."""
     if not talos_runs(context):
         return planned_nodes(context)
     joined = context.list("target", "Node")
@@ -37,7 +38,8 @@ def planned_nodes(context: Context) -> list[Manifest]:
     for name in sorted(on_k3s.keys() - plan.nodes.keys()):  # another machine has neither its labels nor, unless the plan says so, its name
         new_name = plan.node_names.get(name, "")
         labels.setdefault(new_name, labels_on_talos(on_k3s[name], new_name, is_converted=False))
-    return [{"metadata": {"name": name, "labels": of_node}} for name, of_node in labels.items()]
+    taints = {name: kept_taints(own_taints(node)) for name, node in on_k3s.items() if name in plan.nodes}
+    return [{"metadata": {"name": name, "labels": of_node}, "spec": {"taints": taints.get(name, [])}} for name, of_node in labels.items()]
 
 
 def has_document(machine: Node, plan: Plan, kind: str) -> bool:

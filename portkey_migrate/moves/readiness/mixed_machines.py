@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.images import images_from_the_disk
 from portkey_migrate.apps.nodes.architectures import LOSS, Builds, architecture_of, architectures_in, images_of, lacking_images, read_builds
 from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.nodes.on_talos import ARCHITECTURE, ARM_32
@@ -44,14 +45,18 @@ class _Start(NamedTuple):
     sources="facts/kubernetes#architectures-of-images",
 )
 def images_fit_the_machines(context: Context) -> CheckResult:
-    """In a home with several architectures, a move or a drain can start a Pod only on a machine for which its images are built."""
+    """In a home with several architectures, a move or a drain can start a Pod only on a machine for which its images are built.
+
+    In any home, a drain warns of the images that were imported to its machine.
+    """
+    results = [*_imported_images(context, context.node.name)] if context.node is not None else []
     on_talos = talos_nodes(context) if context.node is None else ()
     architectures = architectures_in(context.list("source", "Node"), on_talos)
     if len(architectures) <= 1:
-        return skip("all machines have the same architecture", cluster="both")
+        return worst_of(results, skip("all machines have the same architecture", cluster="both"))
     starts = [*(_of_app(context) if context.node is None else _of_drain(context, context.node.name))]
     builds = read_builds(context, read_assignment(context, context.app), [start.workload for start in starts], on_talos)
-    results = [result for start in starts if (result := _wrong_machine(context, start, builds, architectures) or _doubt(start, builds))]
+    results += [result for start in starts if (result := _wrong_machine(context, start, builds, architectures) or _doubt(start, builds))]
     results += _databases_of_32_bits(context) if context.node is None else ()
     return worst_of(results, ok("each image is built for the machines that can get its Pod", cluster="both"))
 
@@ -76,6 +81,20 @@ def _of_drain(context: Context, machine: str) -> Iterator[_Start]:
         workload = assignment.index.top(ObjectKey.of(pod))
         nodes = [node for node in others if is_selected(pod, node) and not repelling_taints(pod["spec"], node)]
         yield _Start(workload, pod["spec"], nodes, next((f"app/{app}" for app in assignment.places[workload].apps), context.subject))
+
+
+def _imported_images(context: Context, machine: str) -> Iterator[CheckResult]:
+    """It only warns, because the other machines may have them too. An installation of K3s without internet imports those of its own Pods."""
+    if context.machine is not None and context.machine.is_last_server:
+        return
+    images: set[str] = set()
+    for pod in pods_on(context, machine):
+        if pod["metadata"]["namespace"] != "kube-system":
+            images.update(images_from_the_disk(pod))
+    if images:
+        what = f"{machine} has not pulled {listed(sorted(images))} from a registry, so no other machine may be able to start these Pods"
+        fix = "first push each image to a registry outside K3s, and let its workload pull it from there. Talos needs that too"
+        yield warn(what, fix, cluster="source", **{FOR_THE_QUESTION: f"{what}."})
 
 
 def _wrong_machine(context: Context, start: _Start, builds: Mapping[str, Builds], architectures: set[str]) -> CheckResult | None:

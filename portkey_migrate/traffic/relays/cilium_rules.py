@@ -53,10 +53,13 @@ def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Cont
 def _agents(side: Side, context: Context) -> list[Manifest]:
     name = f"agents of Cilium on the {side} {context.key}"
     if name not in context.observations:
-        context.observations[name] = []
+        if context.rolling_back:  # a cluster that does not answer is asked only once
+            context.observations[name] = []
+        agents: list[Manifest] = []
         daemon_sets = [found for found in context.list(side, "DaemonSet") if _has_agent(found["spec"]["template"])]
         for namespace in {found["metadata"]["namespace"] for found in daemon_sets}:
-            context.observations[name] += filter(_has_agent, context.list(side, "Pod", namespace))
+            agents += filter(_has_agent, context.list(side, "Pod", namespace))
+        context.observations[name] = agents
     return list(context.observations[name])
 
 

@@ -4,6 +4,7 @@ import json
 from dataclasses import replace
 from datetime import timedelta
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -15,7 +16,7 @@ from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.journal import waits
 from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.traffic.recipe import Traffic
-from portkey_migrate.traffic.relays.cilium_rules import LONGEST_LAG
+from portkey_migrate.traffic.relays.cilium_rules import LONGEST_LAG, once_cilium_follows
 from portkey_migrate.traffic.relays.steps import LeadBack, Settle
 from tests.support.manifests import manifest
 from tests.traffic.relays.test_ingress_switch import home, pod
@@ -141,3 +142,11 @@ def test_an_app_stops_when_cilium_no_longer_leads_to_it(context, lag, seconds, w
     context.runner = run
     assert words in result_of(Settle("target", context.inventory.relays[0], PAUSE, "stop"), context).message
     assert context.clock.at == pytest.approx(seconds)
+
+
+def test_one_lost_reply_does_not_end_the_search_for_cilium(context, monkeypatch):
+    listing = Mock(side_effect=[Unreachable("Talos is silent"), []])
+    monkeypatch.setattr(type(context), "list", listing)
+    for _ in range(3):
+        once_cilium_follows(ok(), "target", "settle", context)
+    assert listing.call_count == 2

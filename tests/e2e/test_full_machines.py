@@ -8,8 +8,9 @@ import yaml
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
 from tests.e2e.site import hardware
-from tests.e2e.test_three_machines import ADDRESSES, BLOCKED, close_phase, members
+from tests.e2e.test_three_machines import BLOCKED, close_phase, members
 
+ADDRESSES = {"barn": "192.168.1.41", "garage": "192.168.1.42", "hall": "192.168.1.43"}
 LABELS = {"home.example/gpu": "true", "node-role.kubernetes.io/worker": "true"}  # no kubelet may set the second one
 TAINT = {"key": "home.example/loud", "value": "fan", "effect": "PreferNoSchedule"}
 URLS = {name: f"http://{name}.home.arpa/" for name in ("encoder", "notes", "todo")}

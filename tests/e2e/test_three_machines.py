@@ -63,7 +63,8 @@ def wait_for_answers_of(home, *names):
 def members(home, name):
     """The address of each member of etcd, as a control plane lists them."""
     (credentials,) = home.home.rglob("talosconfig")
-    access = ("--talosconfig", credentials, "--endpoints", ADDRESSES[name], "--nodes", ADDRESSES[name])
+    address = home.talos[name].machine.address
+    access = ("--talosconfig", credentials, "--endpoints", address, "--nodes", address)
     return dict(re.findall(r"(\S+) +https://(\S+):2380 ", run(home.talos[name].talosctl, "etcd", "members", *access)))
 
 

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import argparse
+import subprocess
 import sys
 import tempfile
 from dataclasses import dataclass
@@ -23,6 +24,7 @@ from portkey_migrate.moves import registry
 from tests.long.suite import Outcome, exit_status, outcomes
 
 SEEDS = range(1, 21)
+SEEDS_OF_A_RUN = 5
 MACHINE, NEW_MACHINE = "node/metal2", "node/metal3"
 #: Which machine meets a scenario. All others: `MACHINE`, which is converted first and creates the new cluster.
 SUBJECTS = {
@@ -63,15 +65,20 @@ class Trial:
         return f"{self.subject} --seed {self.seed}{option}{f' --world {self.world}' if self.world else ''}"
 
 
+def seeds() -> list[int]:
+    """Those for the whole plan. They change with each commit to the package. Outside of Git, all run."""
+    tree = subprocess.run(["git", "rev-parse", "--verify", "--quiet", "HEAD:portkey_migrate"], capture_output=True, check=False, text=True)
+    return Sample(tree.stdout.strip()).choose(SEEDS, SEEDS_OF_A_RUN, "seeds")
+
+
 def trials(sample: Sample) -> list[Trial]:
     """All rehearsals, the longest first."""
     plan = load_plan(paths.home(None))
-    whole = [Trial(ALL, seed=seed) for seed in SEEDS]
     back = [Trial(ALL, "rollback_at", phase.name) for phase in plan.phases]
     kills = [Trial(f"node/{name}", "kill", "all", sample=sample) for name in plan.nodes]
     problems = [Trial(SUBJECTS.get(name, MACHINE), "scenario", name) for name in node_scenarios()]
     if sample.is_complete:
-        return [*whole, *back, *kills, *problems]
+        return [*(Trial(ALL, seed=seed) for seed in seeds()), *back, *kills, *problems]
     # The first machines of the plan are reached within seconds.
     early = [trial for trial in kills if trial.subject in (MACHINE, NEW_MACHINE)]
     quick = [trial for trial in problems if trial.subject in (MACHINE, NEW_MACHINE)]

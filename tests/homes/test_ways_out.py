@@ -61,7 +61,8 @@ def test_line_that_stops_an_operators_pods_names_a_field_of_its_object(load):
 
 
 def test_reason_that_stops_several_apps_is_said_once(load):
-    screen = load("one-machine", agent("cellar", "192.0.2.12", "8Gi"), agent("porch", "192.0.2.13", "1Gi"), *data_on("attic", "cellar")).init()
+    """A control plane takes all the memory of porch."""
+    screen = load("one-machine", agent("cellar", "192.0.2.12", "8Gi"), agent("porch", "192.0.2.13", "1472Mi"), *data_on("attic", "cellar")).init()
     assert "app/attic and app/cellar: Talos (porch) has no room" in screen
 
 

@@ -14,7 +14,7 @@ from portkey_migrate.apps.workloads.single_programs import why_single
 from portkey_migrate.core.checks import NO_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.programs import programs_of
-from portkey_migrate.core.cluster.workloads import is_off, is_selected, pod_spec, stopped_fields, wanted_pods
+from portkey_migrate.core.cluster.workloads import is_off, is_on, is_selected, pod_spec, stopped_fields, wanted_pods
 from portkey_migrate.core.errors import Blocked, NotServed
 from portkey_migrate.core.hints import FileEdit, Fix, arguments, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, matches, products, value_at
@@ -29,10 +29,20 @@ _ADDON_CASE = "../apps/workloads/test_addons.py::test_workload_from_the_folder_o
 
 
 def runs_only_on_k3s(context: Context) -> bool:
-    """Whether both clusters answer, and only K3s has Pods of the app. A rollback by hand leaves it so."""
+    """Whether both clusters answer, and only K3s runs the app. A rollback by hand leaves it so."""
     if context.inventory is None or not {"source", "target"}.issubset(context.identity):
         return False
-    return any("deletionTimestamp" not in pod["metadata"] for pod in pods_of(context, "source")) and not pods_of(context, "target")
+    has_pod = any("deletionTimestamp" not in pod["metadata"] for pod in pods_of(context, "source"))
+    return (has_pod or _is_scheduled(context, "source")) and not (pods_of(context, "target") or _is_scheduled(context, "target"))
+
+
+def _is_scheduled(context: Context, side: str) -> bool:
+    """Whether an app of CronJobs is on. It has no Pod between their runs."""
+    members = [member for member in inventory_of(context).members if not is_off(member)]
+    if any(member.kind != "CronJob" for member in members):
+        return False
+    cron_jobs = (context.get(member.ref(side)).object for member in members)
+    return any(cron_job is not None and is_on(cron_job) for cron_job in cron_jobs)
 
 
 def pods_of(context: Context, side: str) -> list[Mapping[str, Any]]:

@@ -395,7 +395,8 @@ class Transitions:
     def _refuse_after_rollback_by_hand(self, subject: Subject) -> None:
         """After the switchover, a commit would let GitOps start a second writer, and let K3s end with the newest data."""
         method = self.subjects.method(subject)
-        if subject.kind != "app" or not method.outage_states or method.outage_task or not self.subjects.switchover_attempted(subject):
+        has_stopped_on_k3s = bool(method.outage_states) or subject.state == "protected"
+        if subject.kind != "app" or not has_stopped_on_k3s or method.outage_task or not self.subjects.switchover_attempted(subject):
             return
         context = self.subjects.context(subject)
         if runs_only_on_k3s(context):

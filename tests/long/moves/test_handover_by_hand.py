@@ -175,6 +175,17 @@ def test_runbook_after_the_switchover_keeps_the_writes_on_the_target(lab_folder:
     assert (refusal.code, "runs on K3s again" in refusal.err) == (3, True)
 
 
+def test_app_without_data_is_not_committed_after_its_runbook(lab_folder: Path) -> None:
+    assert run_migrate(lab_folder, "advance", "app", "speedtest", "--to", "protected", "--confirm", "portkey").code == 0
+    for argv in _commands((_state() / "undo" / "app-speedtest.md").read_text()):
+        _run_command(argv)
+        lab_session.wait(20)
+    lab_session.wait(3 * 24 * 3600)
+    refusal = run_migrate(lab_folder, "advance", "app", "speedtest")
+    assert (refusal.code, "runs on K3s again" in refusal.err) == (3, True)
+    assert run_migrate(lab_folder, "rollback", "app", "speedtest").code == 0
+
+
 def test_copy_of_a_release_gets_a_new_runbook_and_is_not_copied_over_afterwards(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The lab has no `kubectl exec`, so the operator only stops the app on Talos and starts it on K3s."""
     with replay.operator_at(replay.Point("1ea84a22", "copy", "protected"), tmp_path, monkeypatch) as operator:

@@ -1,0 +1,25 @@
+"""A rollback by hand is noticed although the app has no Pod at that moment."""
+
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate.apps.workloads.running_app import runs_only_on_k3s
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.migration import NothingBegun
+from portkey_migrate.core.model import Member
+from tests.support.fake_cluster import FakeCluster
+from tests.support.inventories import make_inventory
+from tests.support.journals import EMPTY_PLAN
+
+SIDES = ("source", "target")
+
+
+@pytest.mark.parametrize("scheduled", [(), ("source",), ("target",), SIDES])
+def test_cron_job_runs_where_it_is_not_suspended(scheduled):
+    cron_job = {"kind": "CronJob", "metadata": {"name": "fetch", "namespace": "mail"}}
+    clusters = {side: FakeCluster([{**cron_job, "spec": {"suspend": side not in scheduled}}]) for side in SIDES}
+    inventory = replace(make_inventory("mail"), members=(Member("CronJob", "fetch", 0, "mail", {"spec.suspend": False}),))
+    identity = {side: side for side in SIDES}
+    context = Context("app/mail", "", None, clusters, None, None, inventory=inventory, plan=EMPTY_PLAN, migration=NothingBegun(), identity=identity)
+    assert runs_only_on_k3s(context) == (scheduled == ("source",))

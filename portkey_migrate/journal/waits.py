@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row, Transition
 
 COUNT = "count-connections:"  # begins the name of that row
+NOT_COUNTED = "connections not counted"  # also begins the stored result of a count that has failed
 TOPIC = "downtime"  # among the facts of an app
 
 
@@ -30,7 +31,7 @@ def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row])
     later = takewhile(lambda move: move.down_from is None, (move for move in moves if move.id > after.id))
     ids = {after.id, *(move.id for move in later)}
     results = (row.result for row in rows if row.transition in ids and row.name.startswith(COUNT))
-    return next((result.message for result in results if result is not None and "given_up" in result.values), "connections not counted")
+    return next((result.message for result in results if result is not None and "given_up" in result.values), NOT_COUNTED)
 
 
 def of_last_downtime(moves: Sequence[Transition], rows: Sequence[Row]) -> str:

@@ -77,6 +77,8 @@ def _policies_of_callers(context: Context) -> list[str]:
 def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins: dict[str, list[str]]) -> CheckResult:
     def loss(subject: str, names: Sequence[str]) -> CheckResult:
         what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(names)} would keep nobody out"
+        if subject != context.subject:
+            what += f". This move lets Pods on Talos call {subject} through a relay"
         return known_loss(context, "policies", what, _INSTALL, subject=subject, value=len(names), threshold=0, cluster="target")
 
     if not context.has_target and context.plan.all_at_once is None:

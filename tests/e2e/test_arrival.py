@@ -149,7 +149,7 @@ def test_apps_arrive_as_they_ran(deployed):
     second = schedule_a_run(case, first)
     wait_for_run(target, second)
     refusal = case.migrate("rollback app budget -y", status=2)
-    assert "Deployment/budget/budget was changed on Talos (the clusters differ in env of container" in refusal
+    assert "Deployment/budget/budget was changed on Talos (the clusters differ in variable SAYS of container" in refusal
     case.migrate("rollback app budget -y --confirm home")  # without the new environment of the upgrade
     case.migrate("rollback app digest -y")
     assert [source.get(cron_job(app))["spec"]["suspend"] for app in APPS] == [False, False]

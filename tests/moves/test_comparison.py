@@ -382,3 +382,13 @@ def test_changed_field_is_named(home, kind, name, change, field):
     home.move()
     on_talos["spec"].update(change)
     assert home.found() == {f"{kind}/shop/{name} was changed on Talos (the clusters differ in {field})": "asked"}
+
+
+def test_changed_variable_is_named_without_its_value(home):
+    for cluster in (home.k3s, home.talos):
+        cluster.container["env"] = [{"name": "HOST", "value": "db"}, {"name": "URL", "value": "http://$(HOST)"}]
+    home.move()
+    home.talos.container["env"].reverse()
+    home.talos.container["env"].append({"name": "KEY", "value": "new"})
+    fields = "variable KEY of container web and variable URL of container web"
+    assert home.found() == {f"Deployment/shop/shop was changed on Talos (the clusters differ in {fields})": "asked"}

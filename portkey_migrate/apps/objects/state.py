@@ -130,7 +130,7 @@ class AppOnCluster:
         fields = {name: value for name, value in pods.items() if name not in ("containers", "initContainers")}
         fields["containers"] = [container["name"] for container in containers_of(pods)]
         for container in containers_of(pods):
-            fields |= {f"{name} of container {container['name']}": value for name, value in container.items() if name != "image"}
+            fields |= {f"{name} of container {container['name']}": value for name, value in _fields_of_container(container).items()}
         nodes = {**(pods.get("nodeSelector") or {}), STOPPED_LABEL: ""}
         return {**fields, "nodeSelector": nodes, "schedule": value_at(self.own[key], "spec.schedule")}
 
@@ -183,3 +183,14 @@ def both_sides_are_recorded(context: Context) -> CheckResult:
     states = {app.side: app.state(named) for app in (source, target)}
     values = {STATES: states} if inventory.members else {STATES: states, NEEDS_NO_START: True}
     return ok("a rollback will know what has changed", cluster="both", unread=sorted(source.unread | target.unread), **values)
+
+
+def _fields_of_container(container: Object) -> dict[str, object]:
+    """The position of a variable counts only for `$(NAME)`, which expands if that name stands before it."""
+    fields: dict[str, object] = {name: value for name, value in container.items() if name not in ("image", "env")}
+    earlier: set[str] = set()
+    for variable in container.get("env") or ():
+        expanded = {name for name in earlier if f"$({name})" in variable.get("value", "")}
+        fields[f"variable {variable['name']}"] = (variable, expanded)
+        earlier.add(variable["name"])
+    return fields

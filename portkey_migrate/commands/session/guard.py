@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.apps.fence import Fence, close_fence
 from portkey_migrate.apps.platform import platforms
-from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of
+from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of, runs_only_on_k3s
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.commands.report.team import messages
 from portkey_migrate.commands.report.team.messages import Message
@@ -192,6 +192,8 @@ class Guard:
         was_stopped = inventory.adoption is not None or any(step.name in context.changes for step in scale("source", inventory, up=False))
         if was_stopped and pods_of(context, "source"):
             text = "Its users are on Talos, so two copies of the app are running."
+            if runs_only_on_k3s(context):
+                text = f"It does not run on Talos. If you have rolled it back by hand, record that: migrate rollback {arguments(subject.id)}."
             yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{name} runs on K3s again", text), is_wrong=True)
         found = compare(Record(subjects.journal, subject.id), context) if inventory.adoption is None else []
         self._changes[subject.id] = answer(found, context)

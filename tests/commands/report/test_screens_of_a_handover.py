@@ -414,3 +414,10 @@ def test_comparison_of_a_copy_counts_as_a_data_check(snapshots, now):
 
     snapshot = _with_rows_changed(snapshots["handover-in-the-soak"](), as_copy)
     assert "Last data check: 14:02:07." in str(status_page.build(snapshot, state_folder="state/", now=now, tz=UTC))
+
+
+@pytest.mark.parametrize("change", ["", "CronJob/vaultwarden/backup on Talos mounts its claim"])
+def test_list_of_apps_points_to_changes_that_a_rollback_will_meet(snapshots, now, change):
+    guard = GuardRecord(frozenset(), {}, changes={"app/vaultwarden": (now.isoformat(), change)})
+    report = status_page.build(snapshots["handover-in-the-soak"](), state_folder="state/", now=now, tz=UTC, guard=guard)
+    assert ("changed since its move" in report.apps[0].note) == bool(change)

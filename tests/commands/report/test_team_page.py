@@ -181,3 +181,7 @@ def test_texts_for_users_come_first_in_every_format(page_of: Callable[..., TeamP
     text = formats.render(page_of("outage"), "table", Terminal(80))
     assert text.index("This is the lab") < text.index("vaultwarden is not available") < text.index("scale-up:target/vaultwarden")
     assert max(map(len, text.splitlines())) <= 80
+
+
+def test_plan_that_converts_no_machine_says_when_rollbacks_end(page_of, plan):
+    assert "until K3s ends" in page_of("soak", plan=replace(plan, nodes={}, phases=())).rollback[0]

@@ -200,8 +200,10 @@ def test_copy_of_a_release_gets_a_new_runbook_and_is_not_copied_over_afterwards(
                 _run_command(argv)
                 operator.wait(20)
 
+        assert "rolled it back by hand" in " ".join(operator.run_command("guard").out.split())
         refusal = operator.run_command("rollback", "app", "notes", "-y")
         assert (refusal.code, "--without-copy" in refusal.err) == (3, True), refusal.err
         recorded = outcomes.run(operator, "rollback", "app", "notes", "--without-copy", "--confirm", "attic")
         assert "pm-to-notes@source stays" not in recorded.out + recorded.err
         assert operator.states()["app/notes"] == "prepared"
+        assert "Unless you have done that by hand" in outcomes.run(operator, "status", "app", "notes", "-o", "json").out

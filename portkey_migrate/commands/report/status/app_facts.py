@@ -89,7 +89,7 @@ def _data(facts: _RecordedFacts, moving: OpenTransition | None, serves: str, *, 
     if check is None and (copied := facts.row("copies:target", "copies:source")) is not None:
         to, started = CLUSTERS[effect(copied).partition(":")[2]], facts.row("starts:target")
         if to != serves == "K3s" and started is not None and started.transition > copied.transition:
-            return "K3s has its files from before the move; what was written on Talos was not copied back"
+            return "`migrate` has copied nothing back. Unless you have done that by hand, K3s lacks what was written on Talos"
         return f"copied to {to}, where all files have the same checksums ({_amounts(facts, copied)}); {facts.when_done(copied)}"
     if check is None:
         return "unknown: no check is recorded" if begun else "not checked yet"

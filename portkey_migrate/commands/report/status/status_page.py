@@ -57,7 +57,10 @@ def build(snapshot: Any, *, state_folder: str, now: datetime, tz: tzinfo | None 
     if not only:  # nobody reads the same lines for each app of a whole cluster
         statuses = [one._replace(facts=()) if one.waits_for_talos else one for one in statuses]
     if guard is not None and not snapshot.untrusted and not snapshot.finish:
-        statuses = [_with_changes(one, *since_last_rollback(guard.changes.get(one.subject), known[one.subject].moves()), tz) for one in statuses]
+        statuses = [
+            _with_changes(one, *since_last_rollback(guard.changes.get(one.subject), known[one.subject].moves()), tz, is_alone=bool(only))
+            for one in statuses
+        ]
     apps = [one for one in statuses if one.subject.startswith("app/")]
     found = {id_: guard.still_wrong(id_, known[id_].moves()) for id_ in known} if guard and guard.wrong and not snapshot.untrusted else {}
     abandoned = [] if locked else [move for move in moving.values() if move.transition.outcome != "parked"]
@@ -103,7 +106,11 @@ def _with_trial(status: SubjectStatus, trial: RecordedTrial | None, now: datetim
     return status._replace(note="; ".join(filter(None, (status.note, summary, left))), facts=(*status.facts, *facts), trial=trial.result)
 
 
-def _with_changes(status: SubjectStatus, at: str, what: str, tz: tzinfo | None) -> SubjectStatus:
+def _with_changes(status: SubjectStatus, at: str, what: str, tz: tzinfo | None, *, is_alone: bool) -> SubjectStatus:
+    """`is_alone`: the page is about this app, and so lists its facts."""
+    if what and not is_alone and status.serves == "Talos" and status.rollback_end is None:
+        note = f"changed since its move: before a rollback, see `migrate status {arguments(status.subject)}`"
+        status = status._replace(note="; ".join(filter(None, (status.note, note))))
     fact = at and f"since the move: {what or 'nothing'}; compared {words.moment(datetime.fromisoformat(at), tz)}"
     return status._replace(facts=(*status.facts, ("changed", fact))) if fact else status
 

@@ -48,7 +48,7 @@ class SubjectPage(NamedTuple):
         details = [
             ("state", since),
             ("now", status.note),
-            ("downtime", status.down),
+            ("downtime", "" if "downtime" in known else status.down),
             ("rollback", "" if "rollback" in known else status.back),
             ("plan", ", ".join(text for text in (status.method and f"method {status.method}", status.phase and f"phase {status.phase}") if text)),
         ]

@@ -324,9 +324,10 @@ def _limit_of_rollbacks(report: Report, k3s: K3s, last: SubjectStatus | None, pl
         return ["Apps can be rolled back only together with all machines: `migrate rollback all`."]
     if k3s.last is not None:
         return [f"No app can be rolled back now, because {k3s.last.name} was the last node of K3s. Roll back {k3s.last.name} first."]
+    if plan is None:
+        return ["It is unknown until when apps can be rolled back, because the plan cannot be read."]
     if last is None:
-        why = "the plan does not name every machine of K3s" if plan is not None else "the plan cannot be read"
-        return [f"It is unknown until when apps can be rolled back, because {why}."]
+        return ["Apps can be rolled back until K3s ends, or `migrate finish` ends the migration. No date is set."]
     return [f"Apps can be rolled back until {last.name}, the last node of K3s, is converted in phase {last.phase}. No date is set."]
 
 

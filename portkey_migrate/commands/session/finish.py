@@ -165,9 +165,9 @@ class Finisher:
         return ending._replace(warnings=tuple(dict.fromkeys((*ending.warnings, *statements))))
 
     def _only_copies(self, context: Context) -> Iterator[str]:
-        """A move keeps files on Talos only if K3s has never had them."""
+        """A move keeps files on Talos only if `migrate` has never copied them to K3s."""
         for ref in (ref for ref in refs_of(context.copies) if ref.kind in (KEPT_FILES, CLAIM)):
-            yield f"This deletes {_name(ref)}, the only copy of what was written on Talos and never copied to K3s"
+            yield f"This deletes {_name(ref)}, the only copy of what a rollback has left on Talos, unless you have copied that back by hand"
         for app in (app for app in self._apps() if app.state != FORGOTTEN):
             try:
                 found = compare(Record(self.journal, app.id), self.subjects.context(app))

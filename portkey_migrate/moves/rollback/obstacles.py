@@ -70,7 +70,9 @@ def _other_users(context: Context) -> Iterator[CheckResult]:
             if claims and is_on(found) and not (ends or is_created or (kind, metadata["name"]) in own or saves_files(found, inventory)):
                 verb, *options = _STOPS.get(kind, ("delete", "--ignore-not-found"))
                 stop = Fix(to_copy=KUBECTL.line(context, side, namespace, verb, f"{kind.lower()}/{metadata['name']}", *options))
-                yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts claim {claims}", stop)
+                reminder = Fix(f"`migrate` will not start {kind} {metadata['name']} again. Do that when the app has returned to {CLUSTERS[side]}")
+                fixes = [stop, reminder] if kind in _STOPS else [stop]
+                yield block(f"{kind} {metadata['name']} on {CLUSTERS[side]} also mounts claim {claims}", fixes)
     yield from (block(user, "end it on K3s") for user in (*pods_in_folders(context, inventory), *cron_jobs_in_folders(context, inventory)))
 
 

@@ -69,6 +69,7 @@ def test_finish_is_refused_until_all_apps_are_committed_and_continues_after_kill
         assert deleted == sorted(deleted, key=lambda kind: kind != "ValidatingAdmissionPolicyBinding") != []
         assert "beta" in (operator.state / "closing-report.md").read_text()
         assert not (operator.state / "undo").exists()
+        assert "Next: migrate guard" in said(operator.run_command("status", "app", "beta"))
         for argv, code in {("finish",): 0, ("guard",): 0, ("status",): 0, ("report",): 0, ("history",): 0, ("rollback", "all", "-y"): 3}.items():
             result = operator.run_command(*argv)
             assert result.code == code, result

@@ -32,7 +32,7 @@ def commands(
         return [("migrate status", "another command is still running")]
     if FINISH_TASK in moving:
         return [("migrate finish", "checks the last step, then continues")]
-    if any(one.subject == FINISH_TASK and one.symbol == "✔" for one in statuses):
+    if any(one.subject == FINISH_TASK and one.symbol == "✔" for one in everything):
         return [("migrate guard", "checks that the apps answer")]
     statuses = [one for one in statuses if one.subject != FINISH_TASK]
     of_plan = _plan(statuses) and _plan(everything)  # one subject that is done does not end the plan

@@ -42,7 +42,7 @@ SAMPLED_POINTS = 2
 _UNTIL_RESTORE = 600.0  # seconds
 #: The second operator comes too late for the limit of the downtime.
 _EXPECTED = re.compile(r"the longest outage of|other apps could not reach")
-#: A copy can have an attempt without a reply. Its rollback leaves this annotation (docs/decisions/0013).
+#: A copy can have an attempt without a reply. Its rollback leaves this annotation (docs/decisions/0040).
 _MARK = f"metadata.annotations.{MARK}"
 
 

@@ -219,7 +219,7 @@ def test_unknown_check_is_an_error() -> None:
 
 @pytest.mark.parametrize("id_", sorted(CHECKS))
 def test_check_has_a_summary_and_sources(id_: str) -> None:
-    """They are printed in docs/reference/checks.md."""
+    """The summary is printed in docs/reference/checks.md."""
     check = check_by_id(id_)
     assert check.summary.endswith(".")
     assert check.sources

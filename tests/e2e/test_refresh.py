@@ -9,7 +9,7 @@ from tests.e2e.site.waiting import wait_for
 from tests.e2e.test_calls import Calls, call, expect, objects_of_migrate
 
 DRAIN = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=10m")
-WAIT_OF_A_RELAY = 15  # seconds, as in docs/reference/refresh.md
+WAIT_OF_A_RELAY = 15  # seconds, as in docs/reference/traffic.md#refresh-the-relays
 POLICIES = "/apis/networking.k8s.io/v1/namespaces/{}/networkpolicies/{}"
 
 

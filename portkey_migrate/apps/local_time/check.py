@@ -1,4 +1,4 @@
-"""Finds the CronJobs and Pods of an app that would have another local time on Talos (docs/reference/local-time.md)."""
+"""Finds the CronJobs and Pods of an app that would have another local time on Talos (docs/reference/workloads.md#local-time)."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.core.yaml_writer import decide, entry
 from portkey_migrate.data.memory.recognition import CACHE, DATA, workloads_to_decide
 
-_MEANING = "Redis or Valkey saves to no claim. cache: its keys may end. data, such as a queue: it gets a claim first (docs/reference/memory.md)"
+_MEANING = "Redis or Valkey saves to no claim. cache: its keys may end. data, such as a queue: it gets a claim first (docs/reference/pod-files.md)"
 
 
 def memory_lines(assignment: Assignment, app: str) -> list[str]:

@@ -24,7 +24,7 @@ from portkey_migrate.data.backups import of_each_backup
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 _NONE_FOUND = f"no backup by {ANY_TOOL} was found"
-_BACK_UP = FileEdit("back up its data, because a move does not replace that: docs/reference/backups.md")
+_BACK_UP = FileEdit("back up its data, because a move does not replace that: docs/reference/volumes.md#backups")
 
 
 @check(
@@ -109,7 +109,7 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
         return warn(what, _BACK_UP, **values)
     fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for its end:"), *_lines(context, coverage.command)]
     if coverage.is_overdue(context.now(), zone) and context.plan.is_blocked_by(EDITION_3):
-        return block(what, [*fix, Fix("to move without one, end its schedule: docs/reference/backups.md")], **values)
+        return block(what, [*fix, Fix("to move without one, end its schedule: docs/reference/volumes.md#backups")], **values)
     return warn(what, fix, **values)
 
 

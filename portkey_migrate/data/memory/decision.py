@@ -17,7 +17,7 @@ from portkey_migrate.data.pod_files import rules
 from portkey_migrate.data.pod_files.containers import Container, is_within
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-_MANUAL = "docs/reference/memory.md"
+_MANUAL = "docs/reference/pod-files.md#redis-and-valkey"
 
 
 def decision_about(context: Context, server: Server) -> str:

@@ -40,7 +40,7 @@ def _advice(context: Context, node: Node, *, has_joined: bool) -> list[Fix]:
     """A machine that has joined can have data, and later additions to its configuration. So `migrate` sends it no new one."""
     running = running_on(context, node)
     if has_joined and running in (Running.MAINTENANCE, Running.OLD_SYSTEM):
-        return [Fix(f"{node.name} has lost Talos since it has joined; see docs/trouble/installation.md")]
+        return [Fix(f"{node.name} has lost Talos since it has joined; see docs/trouble/troubleshooting.md#a-machine-that-has-joined-loses-talos")]
     if running is not Running.TALOS:
         return [Fix(f"{node.name} {running.value}: {remedy(node, running)[0]}")]
     if has_joined and (correction := correction_of(context, node)) is not None:

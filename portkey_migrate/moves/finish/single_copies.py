@@ -48,7 +48,11 @@ def _apps_without_backup(context: Context) -> Iterator[str]:
     ]
     if apps:
         unread = unread_kinds(cluster)
-        advice = f"Talos does not list {listed(unread)}: apply the roles that `migrate roles` prints" if unread else "See docs/reference/backups.md"
+        advice = (
+            f"Talos does not list {listed(unread)}: apply the roles that `migrate roles` prints"
+            if unread
+            else "See docs/reference/volumes.md#backups"
+        )
         yield f"On Talos, no current backup by {ANY_TOOL} was found for data of {listed(apps, _SHOWN)}. {advice}"
 
 

@@ -2,60 +2,71 @@
 
 from __future__ import annotations
 
-import re
 import sys
+from collections.abc import Iterator, Mapping, Sequence
 
+from portkey_migrate.commands.cli import task_checks
 from portkey_migrate.core.checks import NO_DATA, SAME_VOLUME, WITH_DATA, CheckDefinition
 from portkey_migrate.core.model.losses import LOSSES
+from portkey_migrate.moves import kinds
 from portkey_migrate.moves.registry import CHECKS
+from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
 
 _HEAD = """# The checks
 
 Generated from the checks by `make docs`. Do not edit this page.
 
-A check is a condition that must be true. `migrate` runs it before a transition, as an *entry check*, or at a fixed place inside a transition.
-[The state machines](state-machines.md) show the entry checks of each transition.
+A check is a condition that must be true. One that blocks ends the transition. `migrate preflight app NAME` runs the checks of an app's next
+transition and changes nothing.
 
-A check that fails ends the transition. `migrate preflight app NAME` runs the checks of an app's next transition and changes nothing.
+- **Runs before** lists the [states](state-machines.md) for which it is an *entry check*, and the tasks that run it. `app` stands for apps that
+  move one by one, and `all-at-once` for the other strategy. A check can also run among the steps of a move or a rollback, or where the plan
+  specifies it. The entry checks of `routed` run only for an app without a downtime.
+- **If it fails** includes the [known losses](#known-losses) that the check can report.
+- **Scenario** makes the check fail in [the lab](lab.md): `migrate rehearse app NAME --scenario SCENARIO`, or `node NAME` for a machine.
 
-Each check has a case in which it must fail: a test on real programs (`make e2e`), or a scenario in the lab
-(`migrate rehearse app NAME --scenario SCENARIO`). The case begins *before*
-`prepared`, *between* `prepared` and the outage, or has an effect only while the app is *moving*.
-
-| check | condition | only for | if it fails | case | when | reads | sources |
-|---|---|---|---|---|---|---|---|
+| check | condition | runs before | if it fails | scenario |
+|---|---|---|---|---|
 """
+_APPS = {NO_DATA: "apps without data", SAME_VOLUME: "apps on the same volume", WITH_DATA: "apps with data"}
 
 
-def linked(facts: str) -> str:
-    """Replaces `facts/ceph#two-writers` with a link whose text is `two writers`."""
-    return re.sub(r"facts/([a-z0-9-]+)#([a-z0-9-]+)", lambda fact: f"[{fact[2].replace('-', ' ')}](../facts/{fact[1]}.md#{fact[2]})", facts)
+def _guarded_states(life: Lifecycle, id_: str) -> list[str]:
+    return [state for state in life.states if id_ in life.checks_before(state)]
 
 
-def _link_to_test(file: str) -> str:
-    """`file`: relative to tests/e2e."""
-    return f"[in a test](../../tests/{file.removeprefix('../')})" if file.startswith("../") else f"[on real programs](../../tests/e2e/{file})"
+def places(id_: str, tasks: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    """The states and tasks before which a check runs, grouped by state machine. `tasks`: the checks of each task."""
+    for name in kinds.KINDS:
+        kind = kinds.by_name(name)
+        lives = (kind.lifecycle, *kind.by_method.values())
+        if states := [state for life in lives for state in _guarded_states(life, id_)]:
+            yield f"{name}: {', '.join(states)}"
+        for strategy, life in kind.by_strategy.items():
+            if states := _guarded_states(life, id_):
+                yield f"{strategy}: {', '.join(states)}"
+    if names := [name for name, ids in tasks.items() if id_ in ids]:
+        yield f"task: {', '.join(names)}"
 
 
-def row(check: CheckDefinition) -> str:
+def row(check: CheckDefinition, tasks: Mapping[str, Sequence[str]]) -> str:
     """The row of one check."""
-    data = {NO_DATA: "apps without data", SAME_VOLUME: "apps on the same volume", WITH_DATA: "apps with data"}.get(check.data, "")
-    only_for = (data, f"clusters with {check.product}" if check.product else "", "tasks" if check.for_tasks else "")
+    clusters = f"clusters with {check.product}" if check.product else ""
+    only_for = " in ".join(filter(None, (_APPS.get(check.data, ""), clusters)))
+    losses = (f"loss `{name}`" for name in check.losses)
     cells = (
         f"`{check.id}`",
-        check.summary,
-        ", ".join(filter(None, only_for)),
-        "; ".join(["blocks" if check.blocks else "warns", *(f"[loss](plan.md#known-losses) `{name}`" for name in check.losses)]),
-        f"`{check.scenario}`" if check.scenario else _link_to_test(check.real_case.partition("::")[0]),
-        check.when,
-        ", ".join(check.reads),
-        linked(check.sources),
+        f"{check.summary} Only for {only_for}." if only_for else check.summary,
+        "; ".join(places(check.id, tasks)) or ("task" if check.for_tasks else ""),
+        "; ".join(["blocks" if check.blocks else "warns", *losses]),
+        f"`{check.scenario}`" if check.scenario else "",
     )
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 
 
 def page() -> str:
-    checks = "".join(f"{row(check)}\n" for check in CHECKS.values())
+    tasks = task_checks.of_kind("task")
+    checks = "".join(f"{row(check, tasks)}\n" for check in CHECKS.values())
     losses = "".join(f"| `{name}` | {meaning} |\n" for name, meaning in LOSSES.items())
     return f"{_HEAD}{checks}\n## Known losses\n\n| in [`accept-losses`](plan.md#known-losses) | what ends |\n|---|---|\n{losses}"
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 
-from portkey_migrate.commands.cli import task_checks
 from portkey_migrate.commands.report.diagram import state_diagram
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE, Lifecycle
@@ -32,16 +31,19 @@ _HEAD = """# The state machines
 Generated from `portkey_migrate/moves/state_machines/` by `make docs`. Do not edit this page.
 
 A subject changes its state only by a trigger. A trigger runs the guards on its arrow, records the transition with its rollback, runs the steps,
-and commits the new state, in this order. `migrate graph app NAME` draws the machine of one subject.
+and commits the new state, in this order.
 
-A guard is a [rule](#rules) of the engine or a [check](checks.md) of the clusters. The rules run first, and a refusal names each one that fails.
+A guard is a [rule](#rules) of the engine or a [check](checks.md) of the clusters. The rules run first, and a refusal lists each one that fails.
 If none does, all checks run, and each result is shown and recorded. Otherwise the command says which guards it has left out.
 `migrate preflight KIND NAME` runs the rules and the checks of the next transition, whichever of them fail.
+
+The diagrams show only the rules. [The table of checks](checks.md) says before which state each check runs, and `migrate graph app NAME` draws the
+machine of one subject with both.
 
 - A check that is only for a product or a kind of data is left out where it does not apply.
 - If a method skips states, its arrow has the guards of all arrows that it replaces.
 - No check runs on an arrow that leaves a state in which users are down. The checks that are needed then are steps of the recipe.
-- Each task has other checks, so they are steps of its recipe. The diagram has them in a note. A task with `done: CHECK` runs that check.
+- The checks of a task are steps of its recipe. A task with `done: CHECK` runs that check.
 - An interrupted transition runs its checks again, unless it has begun to change something after its last confirmation. An interrupted rollback
   continues without guards."""
 
@@ -57,7 +59,9 @@ def _machines(kind: str) -> Iterator[str]:
 
 def _machine(kind: str, life: Lifecycle) -> str:
     used = {state for arrow in life.arrows if arrow.trigger == ADVANCE for state in (*arrow.sources, arrow.dest)}
-    diagram = f"```mermaid\n{state_diagram(kind, life.of(used), among_steps=task_checks.of_kind(kind))}\n```"
+    arrows = tuple(arrow._replace(checks=()) for arrow in life.arrows)
+    without_checks = life._replace(arrows=arrows).of(used)
+    diagram = f"```mermaid\n{state_diagram(kind, without_checks)}\n```"
     staying = [f"`{arrow.trigger}` ({', '.join(arrow.guards)})" for arrow in life.arrows if not arrow.dest]
     return diagram + (f"\n\nWithout a change of state: {'; '.join(staying)}." if staying else "")
 
@@ -67,13 +71,13 @@ def page() -> str:
     models = [member for member in members if isinstance(member, type) and issubclass(member, Model)]
     rules = sorted({rule for model in models for rule, _ in model.rules.values()})
     trigger_rows = "".join(f"\n| `{trigger}` | {fired_by} |" for trigger, fired_by in _FIRED_BY.items())
-    rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} | {'yes' if rule.only_if_clear else ''} |" for rule in rules)
+    rule_rows = "".join(f"\n| `{rule.name}` | {rule.meaning} |" for rule in rules)
     parts = [
         _HEAD,
         *(machine for kind in kinds.KINDS for machine in _machines(kind)),
         f"## Triggers\n\n| trigger | fired by |\n|---|---|{trigger_rows}",
         "## Rules\n\nA rule that connects to the clusters or asks the operator is left out after another one has refused.",
-        f"| rule | condition | connects or asks |\n|---|---|---|{rule_rows}",
+        f"| rule | condition |\n|---|---|{rule_rows}",
     ]
     return "\n\n".join(parts) + "\n"
 

@@ -18,8 +18,9 @@ Generated from the code by `make docs`. Do not edit this page.
 """
 _STATES = "`migrate advance` stops at each gate."
 _VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
-A component has the number of its chart. The last column has the newest whose program [has run in `make e2e`](limits.md#what-has-run-for-real).
-`migrate lint` names newer versions of a plan in one line, which is no warning. `migrate doctor` prints the download of this Helm."""
+For a component, the version is that of its chart. The last column shows the newest version whose program
+[has run in `make e2e`](limits.md#what-has-run-for-real).
+`migrate lint` lists the newer versions of a plan, without a warning. `migrate doctor` prints where to download this version of Helm."""
 
 #: What is true in each state of each kind.
 _MEANINGS = {
@@ -31,7 +32,7 @@ _MEANINGS = {
         "started": "The app runs on Talos, but users do not reach it there yet",
         "routed": "Users are on Talos",
         "protected": "Users are on Talos, where backups work if the app has any. K3s can take the app back",
-        "committed": "The move is complete. A rollback is possible while K3s has a machine, and the old data of the app",
+        "committed": "The move is complete. A rollback is [still possible](../start/before-you-begin.md#when-a-rollback-ends)",
         "reclaimed": "`migrate finish` has ended the migration, so the app cannot be rolled back",
         "forgotten": "The app was deleted, and `migrate forget app NAME` has dropped it",
     },

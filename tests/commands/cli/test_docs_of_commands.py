@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import click
 import pytest
 
-from docs.generators import state_machines_page, supported_page
-from docs.generators.reference_page import page
+from docs.generators import checks_page, state_machines_page, supported_page
+from docs.generators.reference_page import commands_below, page
 from portkey_migrate.commands.cli import verbs
+from portkey_migrate.commands.cli.root import root
 from portkey_migrate.commands.report.drawing import formats
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
@@ -39,3 +41,20 @@ def test_each_verb_is_documented(verb: str) -> None:
 @pytest.mark.parametrize("name", formats.names())
 def test_each_output_format_is_documented(name: str) -> None:
     assert name in page().split("\n## ")[0]
+
+
+def test_each_option_is_in_the_section_of_its_command() -> None:
+    sections = dict(part.split("\n", 1) for part in page().split("\n## "))
+    for context in commands_below(click.Context(root, info_name="migrate")):
+        for option in context.command.params:
+            if isinstance(option, click.Option) and not option.hidden:
+                assert any(name in sections[context.command_path] for name in option.opts)
+
+
+def test_common_option_is_described_once() -> None:
+    assert page().count("--state DIR") == 1
+
+
+def test_check_is_listed_with_its_states_and_tasks() -> None:
+    places = checks_page.places("no-data-ends-with-a-pod", {"first": ["no-data-ends-with-a-pod"], "second": []})
+    assert list(places) == ["app: prepared, quiesced, routed", "all-at-once: prepared", "node: drained, provisioned", "task: first"]

@@ -19,7 +19,8 @@ _FIRED_BY = {
     "complete": "`migrate rollback KIND NAME`, for the steps that were postponed while Talos was off",
     "continue": "`migrate advance`, if the operator has begun a rollback with the runbook",
     "resolve": "`migrate resolve ROW --as done`",
-    "repeat": "`migrate advance`, if [a machine has lost its configuration, or the plan corrects what has failed](../trouble/installation.md)",
+    "repeat": "`migrate advance`, if [a machine has lost its configuration, or the plan corrects what has failed]"
+    "(../trouble/troubleshooting.md#the-installation-of-talos-has-failed)",
     "reopen": "the rollback of an item of the phase",
     "reset": "`migrate pin --replace`, or the rollback of the last app that had stopped together with all others",
     "adopt": "`migrate adopt app NAME`",

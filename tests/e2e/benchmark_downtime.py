@@ -20,7 +20,7 @@ from tests.e2e.judge.users import User
 from tests.e2e.site.waiting import wait_for
 
 ROUNDS = int(os.environ.get("ROUNDS", "3"))
-LIMIT = 1.3  # for the ratio of the medians: the measured 1.18, and a tenth for noise (docs/develop/reliability.md says why it is above 1)
+LIMIT = 1.3  # for the ratio of the medians: the measured one, and a tenth for noise (docs/develop/reliability.md says why it is above 1)
 MANIFEST = (CASES / "notes.yaml").read_text()
 CHECKSUMS = (
     'cd /data && find . ! -type d -printf "%P %y %m %U:%G %T@ %l\\0" -o -printf "%P %y %m %U:%G\\0" | sort -z | sha256sum; '

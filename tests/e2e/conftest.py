@@ -23,7 +23,7 @@ CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was
 #: Tests with these fixtures take longer than a whole sample may.
 NEVER_SAMPLED = {
     "argocd_home", "flux_home", "full_machines", "hard_starts", "player", "player_at_home", "longhorn_home", "three_machines", "vm", "outside_server",
-    "end_of_home", "one_board", "served_home", "repositories", "notes_on_talos", "slow_switches", "blog_beside_an_agent",
+    "end_of_home", "one_board", "served_home", "repositories", "notes_on_talos", "slow_switches", "blog_beside_an_agent", "ntfy_home",
 }  # fmt: skip
 RUN_ENDS = pytest.StashKey()
 

@@ -43,6 +43,7 @@ class Operator:
         self.folder, self.home = folder / PLAN_NAME, folder / "user"
         self.settings = self.home / ".config" / "portkey-migrate" / f"{PLAN_NAME}.yaml"
         self.clusters = clusters
+        self.last_output = ""  # of `migrate()`, as it was printed
         self.folder.mkdir()
         self.settings.parent.mkdir(parents=True, mode=0o700)
         self.environment = {
@@ -83,6 +84,7 @@ class Operator:
                 os.close(terminal)
         with process:
             assert status in (process.wait(), None), f"`migrate {command}` exited with {process.returncode}:\n{output[-3000:]}"
+        self.last_output = output
         self.after_command(command)
         return " ".join(output.split())
 

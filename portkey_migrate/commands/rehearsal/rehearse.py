@@ -21,7 +21,7 @@ from portkey_migrate.lab import faults
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds
 
-SCENARIOS_ARE_LISTED = "docs/reference/checks.md names a scenario for each check"
+SCENARIOS_ARE_LISTED = "docs/reference/checks.md lists the scenarios"
 
 
 def rehearse(

@@ -60,7 +60,7 @@ def start_in_maintenance(node: Node, machine: NodeInventory) -> list[Item]:
     mac = card.mac if card is not None else node.mac
     address = f"It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server."
     if node.board:  # it usually has no screen
-        swap = f"Take the card or disk with K3s out of {node.name}, and keep it: it is the way back. Put in the one to which you have written Talos"
+        swap = f"Take the card or disk with K3s out of {node.name}, and keep it for a rollback. Put in the one to which you have written Talos"
         return [Question(f"{swap}, and switch the board on. {address} Is it on?")]
     order = "" if _destroys_k3s(node, machine) else " Put the disk for Talos before that of K3s in the boot order."
     iso = "ISO for arm64" if machine.labels.get("kubernetes.io/arch") == "arm64" else "ISO"

@@ -136,7 +136,7 @@ def names_lead_to_the_app(context: Context) -> CheckResult:
     if not inventory_of(context).members:  # `no-name-ends-with-k3s` asks for the change in time
         return ok(f"both clusters serve {listed([name.name for name in names], _SHOWN)}", **values)
     when = "To serve users without Talos" if context.rolling_back else "Before K3s ends"
-    return warn(f"users pass the relay on {CLUSTERS[other]}. {when}, change in DNS: {_changes(wrong, side)}", **values)
+    return warn(f"users connect through {CLUSTERS[other]}. {when}, change in DNS: {_changes(wrong, side)}", **values)
 
 
 @check(real_case=_REAL_CASE, when="moving", sources=_SOURCES)
@@ -150,7 +150,7 @@ def no_name_needs_talos(context: Context) -> CheckResult:
     if wrong:
         message = f"users reach the app through its routes on Talos, which would be deleted: {listed([name.name for name in wrong], _SHOWN)}"
         return block(message, _fix(wrong, "source"), **values)
-    return ok("no name of the app leads to Talos", **values)
+    return ok("no name of the app points to Talos", **values)
 
 
 @check(real_case=_REAL_CASE, when="moving", sources=_SOURCES)
@@ -170,7 +170,7 @@ def _no_host_name_ends(context: Context) -> CheckResult:
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "both"}
     if wrong:
         return block(
-            f"these names lead to an address that ends with K3s: {listed([name.text for name in wrong], _SHOWN)}", _fix(wrong, "target"), **values
+            f"these names point to an address that ends with K3s: {listed([name.text for name in wrong], _SHOWN)}", _fix(wrong, "target"), **values
         )
     statement = " ".join(filter(None, (_to_confirm(names, inventories), _ending_ports(context, "Talos"))))
     return ok(_summary(names, "target"), **values, **({FOR_THE_QUESTION: statement} if statement else {}))
@@ -187,10 +187,10 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
     values: dict[str, Any] = {"value": len(wrong), "threshold": 0, "cluster": "source"}
     if wrong:
         fix = f"change these records in DNS from {address} to an address that stays with K3s, and run the command again"
-        return block(f"these names lead to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
+        return block(f"these names point to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
     statement = _ending_ports(context, "a machine that stays in K3s")
     values |= {FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True} if statement else {}
-    return ok("no name of an app leads to this machine", **values)
+    return ok("no name of an app points to this machine", **values)
 
 
 def _ending_ports(context: Context, instead: str) -> str:
@@ -223,8 +223,8 @@ def names_lead_to_talos(context: Context) -> CheckResult:
         if not wrong:
             return ok("no DNS record has to change", **values, **{FOR_THE_QUESTION: "No DNS record of a route has to change."})
     if wrong and not context.has_target:
-        ending = f"These names lead to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
-        return warn(f"{count(len(wrong), 'name leads', 'names lead')} to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
+        ending = f"These names point to K3s: {listed([name.text for name in wrong], _SHOWN)}. If Talos gets another address, you have to change DNS."
+        return warn(f"{count(len(wrong), 'name points', 'names point')} to an address of K3s", **values, **{FOR_THE_QUESTION: ending})
     changes = f"Change in DNS: {_changes(wrong, 'target', len(wrong))}. Change a port forwarding of your router in the same way." if wrong else ""
     statement = " ".join(filter(None, (changes, _to_confirm(names, inventories))))
     return warn(statement.removesuffix("."), **values) if statement else ok(_summary(names, "target"), **values)
@@ -234,7 +234,7 @@ def _to_confirm(names: Sequence[Name], inventories: Sequence[AppInventory]) -> s
     """Every name is listed, because the operator confirms each of them."""
     elsewhere = ", ".join(_elsewhere(names))
     routes = sorted({f"{host.namespace}/{host.ingress}" for inventory in inventories for host in inventory.hosts if host.name == ANY_HOST})
-    sentences = [f"These names lead to neither cluster: {elsewhere}. Their tunnel or proxy has to send users to Talos."] if elsewhere else []
+    sentences = [f"These names point to neither cluster: {elsewhere}. Their tunnel or proxy has to send users to Talos."] if elsewhere else []
     sentences += [f"These routes have no host name: {', '.join(routes)}. Their clients have to use an address of Talos."] if routes else []
     return " ".join(sentences)
 
@@ -245,7 +245,7 @@ def _elsewhere(names: Sequence[Name]) -> list[str]:
 
 
 def _summary(names: Sequence[Name], side: Side) -> str:
-    direct = f"{sum(name.leads_only_to(side) for name in names)} of {len(names)} names lead to {CLUSTERS[side]}"
+    direct = f"{sum(name.leads_only_to(side) for name in names)} of {len(names)} names point to {CLUSTERS[side]}"
     return f"{direct}; to neither cluster: {listed(elsewhere, _SHOWN)}" if (elsewhere := _elsewhere(names)) else direct
 
 
@@ -262,12 +262,12 @@ def _fix(names: Sequence[Name], side: Side) -> list[str | Fix]:
 
 
 def _lead_names_to_talos(task: Task, inventory: None) -> Recipe:
-    question = Question("Do all host names lead to the ingress on Talos now, directly or through a tunnel or proxy?")
+    question = Question("Do all host names point to the ingress on Talos now, directly or through a tunnel or proxy?")
     return {"done": [Check("names-lead-to-talos"), question, Check("no-name-ends-with-k3s")]}
 
 
 def _lead_names_back(task: Task, inventory: None) -> Recipe:
-    return {"todo": [Question("Do all host names lead to the ingress on K3s again?")]}
+    return {"todo": [Question("Do all host names point to the ingress on K3s again?")]}
 
 
 NAMES_TASK = Method(

@@ -77,7 +77,7 @@ class Home(Case):
             self.talos[asked[1]].start_from_iso()
         elif asked := re.search(r"Switch (\S+) off\b.* K3s (disk|back)", question):
             self._start_k3s_disk(self.hosts[asked[1]], self.talos[asked[1]])
-        elif "Do all host names lead to" in question:
+        elif "Do all host names point to" in question:
             self._change_dns(question)
         return PLAN_NAME if question.endswith("to confirm:") else "y"
 

@@ -81,7 +81,7 @@ def test_names_are_followed_through_a_move_and_a_rollback(case):
 
     # The operator says yes, and has changed nothing.
     said = case.migrate("advance task names-lead-to-talos", status=3, answer=lambda _: "y")
-    assert f"no-name-ends-with-k3s: these names lead to an address that ends with K3s: blog.home.arpa ({k3s})" in said
+    assert f"no-name-ends-with-k3s: these names point to an address that ends with K3s: blog.home.arpa ({k3s})" in said
 
     def change_dns(question):
         assert f"Change in DNS: blog.home.arpa from {k3s} to {talos}" in question

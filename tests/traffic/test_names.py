@@ -79,7 +79,7 @@ def test_operator_confirms_each_name_that_leads_to_neither_cluster(home):
     result = check(home, "no-name-ends-with-k3s")
     assert result.verdict == "ok"
     assert result.values[FOR_THE_QUESTION] == (
-        f"These names lead to neither cluster: {HOST} ({TUNNEL}), lan.example.org (no address). Their tunnel or proxy has to send users to Talos. "
+        f"These names point to neither cluster: {HOST} ({TUNNEL}), lan.example.org (no address). Their tunnel or proxy has to send users to Talos. "
         "These routes have no host name: speedtest/speedtest. Their clients have to use an address of Talos."
     )
 

@@ -54,7 +54,7 @@ def phases(home: Home) -> list[Phase]:
             Phase("machines", f"Talos also runs on {listed(wave.machines)}", _joined(wave.machines if n else ()), "The next apps need them.")
         )
         found.append(Phase(name, goal, list(_wave(home, wave.apps)), _SIDE_BY_SIDE if len(wave.apps) > 1 else ""))
-    comment = "Until the names lead to Talos, all requests go through K3s."
+    comment = "Until the names point to Talos, all requests go through K3s."
     return [phase for phase in (*found, Phase("end-of-k3s", "Nobody uses K3s any more", list(_end(home, end.machines)), comment)) if phase.rows]
 
 

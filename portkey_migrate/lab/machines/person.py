@@ -46,7 +46,7 @@ _BOOT_ORDER = re.compile(r"put the disk with Talos first in the boot order of (\
 _FLUX = re.compile(r"Does Flux on Talos have your GitRepository")
 _CEPH = re.compile(r"Can Pods on Talos use volumes of your Ceph cluster")
 _REVISION = re.compile(r"Do these Applications on Talos follow a revision .*: (.*)\?")
-_NAMES = re.compile(r"Do all host names lead to the ingress on (Talos|K3s)")
+_NAMES = re.compile(r"Do all host names (?:point|lead) to the ingress on (Talos|K3s)")  # journals of earlier releases say "lead"
 
 
 def act(world: Simulation, question: str) -> None:

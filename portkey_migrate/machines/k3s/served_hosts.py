@@ -52,7 +52,7 @@ def k3s_serves_nothing(context: Context) -> CheckResult:
         names = _names(ending)
         return block(f"K3s still serves {listed(names, _SHOWN)}{doubt}", _advice(ending), value=len(names), threshold=0, cluster="source")
     if served:
-        statement = {FOR_THE_QUESTION: f"Both clusters serve {listed(_names(served), _SHOWN)}. Each of these names has to lead to Talos afterwards."}
+        statement = {FOR_THE_QUESTION: f"Both clusters serve {listed(_names(served), _SHOWN)}. Each of these names has to point to Talos afterwards."}
         return ok("all apps have moved, and Talos serves the remaining routes too", value=0, threshold=0, cluster="source", **statement)
     return ok("all apps have moved, and K3s serves no users", value=0, threshold=0, cluster="source")
 

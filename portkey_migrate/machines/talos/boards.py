@@ -69,7 +69,7 @@ def how_to_write(node: Node, image: Build) -> list[Fix]:
     return [
         Fix(f"download Talos for the {BOARDS[node.board].title}:"),
         Fix(to_copy=shell_line(["curl", "-fLo", f"talos-{node.board}.raw.xz", image.card_url])),
-        Fix("write that file with Raspberry Pi Imager (Use custom) or balenaEtcher. Never write it to the card with K3s, which is the way back"),
+        Fix("write that file with Raspberry Pi Imager (Use custom) or balenaEtcher. Never write it to the card with K3s, which a rollback needs"),
     ]
 
 

@@ -116,7 +116,7 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
         if iso := _iso_of(context, node):
             yield ok(erased, **{FOR_THE_QUESTION: f"Have a USB stick with {iso} ready.", ABOUT_THE_DRAIN: True})
         is_for_the_evening = context.node is None and any(disk.has_k3s for disk in disks)  # a conversion has a question of its own
-        statement = f"{erased}, and then there is no way back. To keep K3s, set `install-disk` in the plan to another disk."
+        statement = f"{erased}, and then no rollback is possible. To keep K3s, set `install-disk` in the plan to another disk."
         yield ok(erased, **({FOR_THE_QUESTION: statement} if is_for_the_evening else {}))
 
 

@@ -34,7 +34,7 @@ __all__ = ["flux"]  # it defines steps
 APP = "app/vaultwarden"
 NOW = datetime(2026, 11, 24, 14, 2, 7, tzinfo=UTC)
 CUTOVER = ("quiesced", "transferred", "started", "routed", "protected")
-DNS = "users pass the relay on K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
+DNS = "users connect through K3s. Before K3s ends, change in DNS: vaultwarden.home.arpa from 192.168.1.10 to 192.168.1.20"
 RESULTS = {
     "names-lead-to-the-app": {"verdict": "warn", "why": DNS},
     "count-connections": {"why": "142 connections waited, the longest 29s; 0 given up"},

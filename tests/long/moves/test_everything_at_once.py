@@ -153,7 +153,7 @@ def test_question_names_the_erased_disk_and_a_no_keeps_the_exports(tmp_path, mon
         assert operator.run_command("advance").code == 0
         refusal = operator.run_command("advance", "-o", "json").error
         assert (refusal["safe"], refusal["next"]) == ("All apps still run, and their exports are kept.", ["migrate advance"])
-        assert "of solo, and then there is no way back" in (tmp_path / "question").read_text()
+        assert "of solo, and then no rollback is possible" in (tmp_path / "question").read_text()
         assert operator.states()["app/notes"] == "prepared"
 
 

@@ -56,7 +56,7 @@ def backup(file: Path | None, new_passphrase: bool, passphrase_from: str, shared
         )
     passphrase, lines = backups.set_up(connections, passphrase_from, _asker(shared), file, shared.state_folder, replaces=new_passphrase)
     connections.close()
-    later = "The clusters get a copy when a move begins."
+    later = "The clusters receive a copy when a move begins."
     if not has_journal:
         printing.result(OutcomePage("backup", "", "", 0, (*lines, later, "Next: migrate advance")), shared.output)
         return 0

@@ -162,7 +162,7 @@ def no_name_ends_with_k3s(context: Context) -> CheckResult:
 def _no_host_name_ends(context: Context) -> CheckResult:
     if context.machine is not None and not context.machine.is_last_server:
         return _no_name_leads_to_the_machine(context, context.machine.address)
-    if context.machine is not None and not all(context.migration.reached(f"app/{name}", "committed") for name in context.plan.apps):
+    if context.machine is not None and not _all_apps_are_committed(context):
         return skip("the names are checked when all apps have moved")
     inventories = begun_apps(context)
     names = look_up(context, inventories)
@@ -174,6 +174,10 @@ def _no_host_name_ends(context: Context) -> CheckResult:
         )
     statement = " ".join(filter(None, (_to_confirm(names, inventories), _ending_ports(context, "Talos"))))
     return ok(_summary(names, "target"), **values, **({FOR_THE_QUESTION: statement} if statement else {}))
+
+
+def _all_apps_are_committed(context: Context) -> bool:
+    return all(context.migration.reached(f"app/{name}", "committed") for name in context.plan.apps)
 
 
 def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult:
@@ -188,7 +192,8 @@ def _no_name_leads_to_the_machine(context: Context, address: str) -> CheckResult
     if wrong:
         fix = f"change these records in DNS from {address} to an address that stays with K3s, and run the command again"
         return block(f"these names point to this machine, whose address ends for K3s: {listed(wrong, _SHOWN)}", fix, **values)
-    statement = _ending_ports(context, "a machine that stays in K3s")
+    users_are_on_talos = any(name.leads_only_to("target") for name in names) and _all_apps_are_committed(context)
+    statement = _ending_ports(context, "Talos" if users_are_on_talos else "a machine that stays in K3s")
     values |= {FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True} if statement else {}
     return ok("no name of an app points to this machine", **values)
 

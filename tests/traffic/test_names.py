@@ -93,10 +93,13 @@ def test_machine_is_not_converted_while_a_name_leads_to_it(home, address, verdic
     assert check(home, "no-name-ends-with-k3s", machine=replace(machine, other_servers=())).verdict == "block"
 
 
-@pytest.mark.parametrize(("others", "instead"), [(("192.0.2.11",), "a machine that stays in K3s"), ((), "Talos")])
+@pytest.mark.parametrize(
+    ("others", "address", "instead"),
+    [(("192.0.2.11",), TUNNEL, "a machine that stays in K3s"), (("192.0.2.11",), TALOS, "Talos"), ((), TUNNEL, "Talos")],
+)
 @pytest.mark.parametrize("is_load_balancer", [True, False])
-def test_question_names_the_ports_that_end_with_the_machine(home, others, instead, is_load_balancer):
-    home.dns[HOST] = (TUNNEL,)
+def test_question_names_the_ports_that_end_with_the_machine(home, others, address, instead, is_load_balancer):
+    home.dns[HOST] = (address,)
     machine = NodeInventory("attic", NODE_OF_K3S, server=True, other_servers=others)
     assert "ports" not in check(home, "no-name-ends-with-k3s", machine=machine).values.get(FOR_THE_QUESTION, "")
     spec = {"ports": [{"port": 443}, {"port": 51820, "protocol": "UDP"}], "externalIPs": [] if is_load_balancer else [NODE_OF_K3S]}

@@ -1,6 +1,7 @@
 """`python -m docs.generators.screens`: runs the start guides in the lab, and writes their screens into the README and the manual.
 
-A page asks for a screen with the line `<!-- screen: NAME -->` above a block of the language `console`. screens_guides.py has the names.
+A page asks for a screen with the line `<!-- screen: NAME -->` above a block of the language `console`, or `yaml` for a file of the plan.
+screens_guides.py has the names.
 """
 
 from __future__ import annotations
@@ -19,15 +20,14 @@ REPOSITORY = Path(__file__).parents[2]
 #: How many lines a long screen keeps at least, at its beginning and at its end.
 _KEPT_LINES = {
     "try-failure": (1, 26),
-    "init": (4, 6),
-    "lint": (7, 4),
-    "plan": (19, 20),
-    "prepare-other-apps": (1, 3),
-    "move-other-apps": (11, 6),
-    "commit-other-apps": (1, 7),
+    "init": (7, 4),
+    "plan": (17, 20),
+    "convert-machine": (28, 5),
+    "end-of-k3s": (13, 3),
+    "connect-ceph": (1, 12),
 }
 _MARKER = re.compile(r"^ *<!-- screen: (\S+) -->$", re.MULTILINE)
-_BLOCK = re.compile(r"^(?P<start> *<!-- screen: (?P<name>\S+) -->\n+(?P<indent> *)```console\n).*?^(?P<end> *```)$", re.MULTILINE | re.DOTALL)
+_BLOCK = re.compile(r"^(?P<start> *<!-- screen: (?P<name>\S+) -->\n+(?P<indent> *)```(?:console|yaml)\n).*?^(?P<end> *```)$", re.MULTILINE | re.DOTALL)
 
 
 @dataclass
@@ -67,7 +67,7 @@ def filled(page: Path, screens: Mapping[str, list[str]]) -> str:
 
     text = page.read_text(encoding="utf-8")
     if marker := _MARKER.search(_BLOCK.sub("", text)):
-        raise ScreenError(f"{page}: no block of the language `console` follows the marker of the screen {marker[1]}")
+        raise ScreenError(f"{page}: no block of the language `console` or `yaml` follows the marker of the screen {marker[1]}")
     return _BLOCK.sub(fill, text)
 
 

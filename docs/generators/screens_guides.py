@@ -16,6 +16,7 @@ _INVALID_PLAN = 2
 
 def try_it(shell: Shell) -> NamedScreens:
     """One app moves and returns, and the move of another one fails."""
+    shell.type("migrate --version")
     shell.type("mkdir playground && cd playground")
     _start_lab(shell, "attic")
     yield "try-init", shell.type("migrate init")
@@ -34,32 +35,44 @@ def try_it(shell: Shell) -> NamedScreens:
 def three_machines(shell: Shell) -> NamedScreens:
     """A whole migration, with one rollback."""
     shell.type("mkdir home && cd home")
-    _start_lab(shell, "portkey-start")
+    _start_lab(shell, "shelf")
     yield "init", shell.type("migrate init")
-    yield "lint", shell.type("migrate lint", _INVALID_PLAN)
-    answer(shell.folder)
+    shell.type("migrate lint", _INVALID_PLAN)
+    yield "migration.yaml", _complete_plan(shell)
     shell.type("migrate lint")
     yield "plan", shell.type("migrate plan")
     shell.type("migrate doctor")
     shell.type("migrate inventory")
-    yield "preflight", shell.type("migrate preflight")
-    yield "state-backup", shell.type("migrate state backup")
-    yield "ready", shell.type("migrate advance")
     shell.type("migrate preflight")
-    yield "convert-machine", shell.type("migrate advance")
-    yield "platform", shell.type("migrate advance")
-    shell.type("migrate advance app excalidraw --to protected")
-    shell.type("migrate lab wait 48h")
-    shell.type("migrate advance")
-    yield from _app_with_data(shell)
+    shell.type("migrate state backup")
+    _close_phase(shell, "0-ready")
+    yield "convert-machine", _close_phase(shell, "1-bootstrap-talos")
+    _close_phase(shell, "2-platform")
+    yield from _first_app(shell)
     yield from _other_apps(shell)
-    yield "git", shell.type("migrate git")
+    shell.type("migrate git")
     _leave_out_git(shell)
-    yield "end-of-k3s", shell.type("migrate advance")
+    yield "end-of-k3s", _close_phase(shell, "5-end-of-k3s")
     shell.type("migrate finish --dry-run")
-    yield "finish", shell.type("migrate finish")
+    shell.type("migrate finish")
     yield "guard", shell.type("migrate guard")
     shell.type("migrate lab verdict")
+
+
+def proxmox(shell: Shell) -> NamedScreens:
+    """It ends after one app on Ceph. tests/long/moves/test_plan_of_each_world.py runs the whole plan."""
+    shell.type("mkdir home && cd home")
+    _start_lab(shell, "portkey-start")
+    shell.type("migrate init")
+    answer(shell.folder)
+    shell.type("migrate roles")
+    shell.type("migrate doctor")
+    _close_phase(shell, "0-ready")
+    _close_phase(shell, "1-bootstrap-talos")
+    yield "connect-ceph", _close_phase(shell, "2-platform")
+    shell.type("migrate lab wait 25h")
+    shell.type("migrate advance task vm-snapshots")
+    shell.type("migrate advance app vaultwarden --to protected")
 
 
 def _start_lab(shell: Shell, world: str) -> None:
@@ -68,22 +81,38 @@ def _start_lab(shell: Shell, world: str) -> None:
         raise ScreenError(f"The lab has not started. To see why: migrate lab up --world {world}")
 
 
-def _app_with_data(shell: Shell) -> NamedScreens:
-    shell.type("migrate advance task vm-snapshots")
-    yield "prepare-app", shell.type("migrate advance app vaultwarden")
-    yield "move-app", shell.type("migrate advance app vaultwarden")
-    yield "status", shell.type("migrate status")
-    shell.type("migrate lab wait 1h")
-    yield "rollback-app", shell.type("migrate rollback app vaultwarden")
-    shell.type("migrate advance app vaultwarden")
+def _complete_plan(shell: Shell) -> list[str]:
+    """Chooses the address of the API, and deletes the doubts. Returns the lines of migration.yaml."""
+    file = shell.folder / "phases" / "migration.yaml"
+    text = re.sub(r"vip: \{.*\}", "vip: 192.168.1.99", file.read_text(encoding="utf-8"))
+    text = re.sub(r"\n#.*\ndoubts:\n(  - .*\n)+", "", text)
+    file.write_text(text, encoding="utf-8")
+    return text.splitlines()
+
+
+def _close_phase(shell: Shell, name: str) -> list[str]:
+    screen = shell.type("migrate advance")
+    if f"The phase {name} is closed." not in screen:
+        raise ScreenError("\n".join([f"This command has not closed the phase {name}:", *screen]))
+    return screen
+
+
+def _first_app(shell: Shell) -> NamedScreens:
+    shell.type("migrate advance")
+    yield "move-app", shell.type("migrate advance")
+    shell.type("migrate rollback app photos")
+    shell.type("migrate advance app photos")
+    shell.type("migrate lab wait 48h")
+    yield "commit-app", _close_phase(shell, "3-first-app")
 
 
 def _other_apps(shell: Shell) -> NamedScreens:
-    yield "prepare-other-apps", shell.type("migrate advance")
-    yield "move-other-apps", shell.type("migrate advance")
+    shell.type("migrate advance")
+    shell.type("migrate advance")
+    shell.type("migrate advance")
+    yield "status", shell.type("migrate status")
     shell.type("migrate lab wait 48h")
-    yield "commit-app", shell.type("migrate advance app vaultwarden")
-    yield "commit-other-apps", shell.type("migrate advance")
+    _close_phase(shell, "4-apps")
 
 
 def _leave_out_git(shell: Shell) -> None:
@@ -92,4 +121,4 @@ def _leave_out_git(shell: Shell) -> None:
         phase.write_text(re.sub(rf"  - task: {GIT_TAKES_OVER}\b.*\n", "", phase.read_text(encoding="utf-8")), encoding="utf-8")
 
 
-GUIDES = {"docs/start/try-it.md": try_it, "docs/start/three-machines.md": three_machines}
+GUIDES = {"docs/start/try-it.md": try_it, "docs/start/three-machines.md": three_machines, "docs/guides/proxmox.md": proxmox}

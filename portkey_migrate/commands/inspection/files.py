@@ -128,7 +128,7 @@ def _leave_behind(home: Home) -> list[str]:
 
 _WITHOUT_PROXMOX = (
     "# VMs of Proxmox VE? Add `proxmox` to your settings, delete phases/, talos/ and git/, and run `migrate init` again.",
-    "# Other machines: Talos replaces K3s on their disk, unless `install-disk: /dev/disk/by-id/NAME` names another. K3s then stays for a rollback.",
+    "# Other machines: Talos replaces K3s on their disk, unless `install-disk: /dev/disk/by-id/NAME` selects another. K3s then stays for a rollback.",
 )
 
 
@@ -148,7 +148,7 @@ def _new_cluster(home: Home) -> Iterator[str]:
     yield entry("services", SERVICES)
     yield entry("talos", PROPOSED_TALOS)
     yield entry("kubernetes", *kubernetes_for_talos(home))
-    yield "machines: # what each Talos machine gets; a node can have its own values"
+    yield "machines: # for each Talos machine; a node can have its own values"
     yield from (f"  {entry(key, *setting)}" for key, setting in common_settings(home).items())
     if vms := [machine for machine in home.converted if machine.vm]:
         nodes = home.source.all("Node")

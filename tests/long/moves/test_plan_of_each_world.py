@@ -21,7 +21,7 @@ def plan(world, strategy, tmp_path):
         result = operator.run_command("init", "--strategy", strategy)
         assert result.code == 0, result
     answer(folder)
-    if world == "solo":  # the answers are for the network of portkey
+    if world in ("shelf", "solo"):  # the answers are for the network of portkey
         settings = folder / "phases" / "migration.yaml"
         settings.write_text(settings.read_text().replace("192.168.0.", "192.168.1."))
     return folder

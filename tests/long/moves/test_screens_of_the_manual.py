@@ -13,10 +13,10 @@ OWN_PATH = re.compile(rf"(?<!\w)(/tmp|{re.escape(str(screens.REPOSITORY))})/")
 
 
 def commands_of(page):
-    """Each line of a block for the shell, and each line of a screen that has a prompt."""
+    """Each line of a block for the shell, and each line of a screen that has a prompt. tests/e2e/test_first_guide.py tests the installation."""
     for language, block in re.findall(r"```(sh|console)\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL):
         lines = block.strip().splitlines() if language == "sh" else re.findall(r"^ *\$ (.*)", block, re.MULTILINE)
-        yield from (line.partition(" #")[0].strip() for line in lines)
+        yield from (line.partition(" #")[0].strip() for line in lines if not line.startswith("pipx install"))
 
 
 def differences(page, recording):
@@ -52,6 +52,12 @@ def test_marker_that_cannot_be_filled_is_an_error(tmp_path, block, message):
     page.write_text(f"<!-- screen: status -->\n{block}")
     with pytest.raises(ScreenError, match=message):
         screens.filled(page, {})
+
+
+def test_file_of_the_plan_fills_a_block_of_yaml(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("<!-- screen: migration.yaml -->\n```yaml\nname: old\n```\n")
+    assert screens.filled(page, {"migration.yaml": ["name: home"]}) == page.read_text().replace("old", "home")
 
 
 def test_cut_is_marked_and_splits_no_folded_line():

@@ -63,7 +63,7 @@ def _soak(group: Sequence[StateLine], tz: tzinfo | None) -> Iterator[str]:
 def _way_back(apps: Sequence[StateLine]) -> Iterator[str]:
     by_rollback = grouped((app.rollback, app) for app in apps)
     if "" in by_rollback:
-        yield "To see whether a rollback is possible: migrate status"
+        yield "To see whether you can roll back: migrate status"
         return
     for rollback, alike in by_rollback.items() if apps[0].state == "committed" else ():  # the question before a move has just said it
         yield f"A rollback of {_names(alike)} {rollback}." if len(by_rollback) > 1 else f"A rollback {rollback}."

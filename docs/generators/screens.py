@@ -27,7 +27,9 @@ _KEPT_LINES = {
     "connect-ceph": (1, 12),
 }
 _MARKER = re.compile(r"^ *<!-- screen: (\S+) -->$", re.MULTILINE)
-_BLOCK = re.compile(r"^(?P<start> *<!-- screen: (?P<name>\S+) -->\n+(?P<indent> *)```(?:console|yaml)\n).*?^(?P<end> *```)$", re.MULTILINE | re.DOTALL)
+_BLOCK = re.compile(
+    r"^(?P<start> *<!-- screen: (?P<name>\S+) -->\n+(?P<indent> *)```(?:console|yaml)\n).*?^(?P<end> *```)$", re.MULTILINE | re.DOTALL
+)
 
 
 @dataclass

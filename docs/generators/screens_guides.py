@@ -53,7 +53,7 @@ def three_machines(shell: Shell) -> NamedScreens:
     shell.type("migrate git")
     _leave_out_git(shell)
     yield "end-of-k3s", _close_phase(shell, "5-end-of-k3s")
-    shell.type("migrate finish --dry-run")
+    yield "finish", shell.type("migrate finish --dry-run")
     shell.type("migrate finish")
     yield "guard", shell.type("migrate guard")
     shell.type("migrate lab verdict")

@@ -25,7 +25,6 @@ class AppAtTheEnd(NamedTuple):
     state: str
     method: str
     down_seconds: float  # of all its moves and rollbacks
-    has_moved: bool
 
 
 class Ending(NamedTuple):
@@ -37,6 +36,7 @@ class Ending(NamedTuple):
     address: str  # the virtual address of K3s that Talos takes over; "": none
     warnings: Sequence[str]
     losses: Sequence[str] = ()  # what the removals mean to the owner
+    rollbacks: Sequence[str] = ()  # the apps and machines that could go back until then
     ended: datetime | None = None  # None: it has not happened yet
     who: str = ""
 
@@ -61,8 +61,8 @@ class Ending(NamedTuple):
         is_over = self.ended is not None
         out: list[Block] = self._summary(self.ended) if self.ended is not None else []
         losses = [*self.losses]
-        if ending := [*(app.name for app in self.apps if app.has_moved), *self.machines]:
-            losses.insert(0, f"the rollback of {', '.join(ending)}")
+        if self.rollbacks:
+            losses.insert(0, f"the rollback of {', '.join(self.rollbacks)}")
         if losses:
             out.append(Line("You have given up:" if is_over else "With `migrate finish` you give up:", strong=True))
             out += [*(Line(loss, indent=2, prefix="- ") for loss in losses), Line()]

@@ -31,8 +31,10 @@ from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.journal import file, outages, state_files
+from portkey_migrate.journal.erased_disks import K3sDisk
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.journal.to_undo import leftovers
+from portkey_migrate.journal.way_back import K3s, Way, way_back
 from portkey_migrate.moves.comparison import Record, compare
 from portkey_migrate.moves.engine.questions import ask
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
@@ -43,6 +45,7 @@ from portkey_migrate.moves.finish.recipe import DISKS, refs_of
 from portkey_migrate.moves.finish.single_copies import single_copies
 from portkey_migrate.moves.kinds import last_server
 from portkey_migrate.moves.rebuild.page import read_rebuild
+from portkey_migrate.moves.rollback.k3s_disks import k3s_disk_of
 from portkey_migrate.moves.state_machines.app import FORGOTTEN
 from portkey_migrate.moves.state_machines.phase import CLOSED
 from portkey_migrate.moves.triggers.finish import Finish, Reclaim
@@ -208,7 +211,19 @@ class Finisher:
         machines = tuple(name for name in self.plan.nodes if self.subjects.recorded_method(self.subjects.find(f"node/{name}")))
         stays = tuple(dict.fromkeys(self._what_stays(changes, context)))
         warnings = (*self._broken(apps), *single_copies(context), *_exposed_files(changes, context))
-        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings, tuple(losses_of(changes)))
+        losses = tuple(losses_of(changes))
+        rollbacks = tuple(self._possible_rollbacks(apps, machines))
+        return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings, losses, rollbacks)
+
+    def _possible_rollbacks(self, apps: Sequence[Subject], machines: Sequence[str]) -> Iterator[str]:
+        """An erased disk has ended the others before."""
+        nodes = [self.subjects.find(f"node/{name}") for name in machines]
+        erased = {node.id for node in nodes if k3s_disk_of(self.subjects, node) is K3sDisk.ERASED}
+        k3s = K3s.of(self.journal.subjects(), erased)
+        for app in apps:
+            if app.state != FORGOTTEN and way_back(app, self.journal.check_records(app.id), k3s, is_closed=False).way is not Way.DESTROYED:
+                yield app.name
+        yield from (node.name for node in nodes if node.id not in erased)
 
     def _apps(self) -> list[Subject]:
         """Those that were moved or forgotten."""
@@ -220,7 +235,7 @@ class Finisher:
     def _summary(self, app: Subject) -> AppAtTheEnd:
         moves = self.journal.transitions(app.id)
         down = sum(outage.seconds(self.subjects.ports.clock.now()) for outage in outages.outages(moves))
-        return AppAtTheEnd(app.name, app.state, app.method, down, has_moved=app.state != FORGOTTEN)
+        return AppAtTheEnd(app.name, app.state, app.method, down)
 
     def _broken(self, apps: Sequence[Subject]) -> Iterator[str]:
         """Only a warning: an app can have got other routes in the weeks since its move."""

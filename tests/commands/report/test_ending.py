@@ -18,8 +18,9 @@ REMOVED = (
 )
 ENDING = Ending(
     plan="home",
-    apps=[AppAtTheEnd("notes", "committed", "copy", 9.0, has_moved=True)],
+    apps=[AppAtTheEnd("notes", "committed", "copy", 9.0)],
     machines=["attic"],
+    rollbacks=["notes", "attic"],
     removed=[Listed("Talos", ref.kind, ref.name) for ref in REMOVED],
     stays=[Listed("K3s", "old volume", "pvc-0")],
     address="",

@@ -33,6 +33,7 @@ def test_guides_work_in_their_order_and_each_screen_is_current():
         assert commands
         assert [command for command in commands if command not in remaining] == [], f"screens_guides.py does not follow {page.name}"
     assert [line for lines in recording.screens.values() for line in lines if OWN_PATH.search(line)] == []
+    assert "the rollback of" not in " ".join(recording.screens["finish"]), "each K3s disk of that home was erased before"
 
 
 def test_failed_command_ends_the_run_with_its_output():

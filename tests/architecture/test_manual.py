@@ -74,8 +74,8 @@ def test_each_page_and_heading_that_the_package_cites_exists():
     assert [link for link in cited if not leads_somewhere(site.DOCS / "index.md", link)] == []
 
 
-def test_each_page_that_the_plan_of_a_release_cites_exists_or_is_redirected():
-    cited = {link.partition("#")[0] for link in cited_pages(REPOSITORY.glob("tests/releases/**/*.yaml"))}
+def test_each_page_that_a_release_cites_exists_or_is_redirected():
+    cited = (REPOSITORY / "tests/releases/cited_pages.txt").read_text().split()
     assert [page for page in cited if not (site.DOCS / page).exists() and page not in site.redirects()] == []
     assert [page for page in site.redirects() if (site.DOCS / page).exists()] == []
 

@@ -33,7 +33,8 @@ def runs_only_on_k3s(context: Context) -> bool:
     if context.inventory is None or not {"source", "target"}.issubset(context.identity):
         return False
     has_pod = any("deletionTimestamp" not in pod["metadata"] for pod in pods_of(context, "source"))
-    return (has_pod or _is_scheduled(context, "source")) and not (pods_of(context, "target") or _is_scheduled(context, "target"))
+    is_only_scheduled_on_k3s = _is_scheduled(context, "source") and not _is_scheduled(context, "target")
+    return (has_pod or is_only_scheduled_on_k3s) and not pods_of(context, "target")
 
 
 def _is_scheduled(context: Context, side: str) -> bool:

@@ -193,7 +193,7 @@ class Guard:
         if was_stopped and pods_of(context, "source"):
             text = "Its users are on Talos, so two copies of the app are running."
             if runs_only_on_k3s(context):
-                text = f"It does not run on Talos. If you have rolled it back by hand, record that: migrate rollback {arguments(subject.id)}."
+                text = f"It does not run on Talos. If you have rolled it back by hand, record that with `migrate rollback {arguments(subject.id)}`."
             yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{name} runs on K3s again", text), is_wrong=True)
         found = compare(Record(subjects.journal, subject.id), context) if inventory.adoption is None else []
         self._changes[subject.id] = answer(found, context)

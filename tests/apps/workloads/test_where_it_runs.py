@@ -15,11 +15,21 @@ from tests.support.journals import EMPTY_PLAN
 SIDES = ("source", "target")
 
 
-@pytest.mark.parametrize("scheduled", [(), ("source",), ("target",), SIDES])
-def test_cron_job_runs_where_it_is_not_suspended(scheduled):
+def context_with(scheduled, pods_on_k3s=()):
+    pods = {"source": pods_on_k3s, "target": ()}
     cron_job = {"kind": "CronJob", "metadata": {"name": "fetch", "namespace": "mail"}}
-    clusters = {side: FakeCluster([{**cron_job, "spec": {"suspend": side not in scheduled}}]) for side in SIDES}
+    clusters = {side: FakeCluster([{**cron_job, "spec": {"suspend": side not in scheduled}}, *pods[side]]) for side in SIDES}
     inventory = replace(make_inventory("mail"), members=(Member("CronJob", "fetch", 0, "mail", {"spec.suspend": False}),))
     identity = {side: side for side in SIDES}
-    context = Context("app/mail", "", None, clusters, None, None, inventory=inventory, plan=EMPTY_PLAN, migration=NothingBegun(), identity=identity)
-    assert runs_only_on_k3s(context) == (scheduled == ("source",))
+    return Context("app/mail", "", None, clusters, None, None, inventory=inventory, plan=EMPTY_PLAN, migration=NothingBegun(), identity=identity)
+
+
+@pytest.mark.parametrize("scheduled", [(), ("source",), ("target",), SIDES])
+def test_cron_job_runs_where_it_is_not_suspended(scheduled):
+    assert runs_only_on_k3s(context_with(scheduled)) == (scheduled == ("source",))
+
+
+def test_pod_on_k3s_counts_although_the_cron_job_is_also_scheduled_on_talos():
+    owners = [{"kind": "Job", "name": "fetch-1"}]
+    pod = {"kind": "Pod", "metadata": {"name": "fetch-1-a", "namespace": "mail", "ownerReferences": owners}, "status": {"phase": "Running"}}
+    assert runs_only_on_k3s(context_with(SIDES, [pod]))

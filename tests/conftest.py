@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import gc
 import os
+import shlex
 import shutil
 import sys
 import tempfile
@@ -180,13 +181,19 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         pytest.skip("strace is not installed")
 
 
+def command_to_repeat(nodeid: str, seed: int) -> str:
+    if nodeid.startswith("tests/e2e/"):
+        return f"sudo --preserve-env=PATH tests/e2e/run {shlex.quote(nodeid)} -s"
+    return f".venv/bin/python -m pytest {shlex.quote(nodeid)} --randomly-seed={seed}"
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     """Print the commands that repeat the failed tests, and the tests that were skipped because strace is not installed."""
     failed = [report.nodeid for outcome in ("failed", "error") for report in terminalreporter.stats.get(outcome, ())]
     if failed:
         terminalreporter.section("to repeat the failed tests")
         for nodeid in dict.fromkeys(failed):
-            terminalreporter.line(f".venv/bin/python -m pytest '{nodeid}' --randomly-seed={config.getoption('randomly_seed', 0)}")
+            terminalreporter.line(command_to_repeat(nodeid, config.getoption("randomly_seed", 0)))
     if _skipped_without_strace:
         terminalreporter.section("skipped because strace is not installed")
         for nodeid in _skipped_without_strace:

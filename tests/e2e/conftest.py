@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.commands.rehearsal import sampling
+from tests.e2e import selection
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
 from tests.e2e.site import cilium, hardware, policies, traefik
@@ -16,15 +17,6 @@ from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
 
-#: A sample has the tests of these files, four with a Talos machine, all others that need no cluster, and one more.
-WHOLE_MIGRATIONS = ("test_all_at_once.py", "test_real_apps.py", "test_rolling.py", "test_vaultwarden.py")
-#: Each sample starts Cilium, and so has this test.
-CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was"
-#: Tests with these fixtures take longer than a whole sample may.
-NEVER_SAMPLED = {
-    "argocd_home", "flux_home", "full_machines", "hard_starts", "player", "player_at_home", "longhorn_home", "three_machines", "vm", "outside_server",
-    "end_of_home", "one_board", "served_home", "repositories", "notes_on_talos", "slow_switches", "blog_beside_an_agent", "ntfy_home",
-}  # fmt: skip
 RUN_ENDS = pytest.StashKey()
 
 
@@ -38,24 +30,10 @@ def _is_at_its_stage(item):
     return marker is None or item.callspec.params["stage"].name in marker.args
 
 
-def _migration_of(item):
-    """The tests of a journey share one migration, so a sample takes all of them or none."""
-    return item.path.name if "journey" in item.fixturenames else item.nodeid
-
-
+@pytest.hookimpl(trylast=True)  # pytest sorts the tests by their fixtures first
 def pytest_collection_modifyitems(items):
     items[:] = filter(_is_at_its_stage, items)
-    sample = sampling.sample_from_environment()
-    if not sample.is_complete:
-        items[:] = [item for item in items if not NEVER_SAMPLED & {*item.fixturenames}]
-        items[:] = [item for item in items if not item.get_closest_marker("real_apps")]
-        machines = sample.choose([item.nodeid for item in items if "talos" in item.fixturenames], 4, "talos")
-        items[:] = [item for item in items if "talos" not in item.fixturenames or item.nodeid in machines]
-        slow = [item for item in items if {"clusters", "start_home"} & {*item.fixturenames} and item.path.name not in WHOLE_MIGRATIONS]
-        slow = [item for item in slow if item.name != CONFINEMENT]
-        quick_to_build = (item for item in slow if not {"flux", "orders", "pools"} & {*item.fixturenames})
-        chosen = sample.choose(list(dict.fromkeys(map(_migration_of, quick_to_build))), 1, "e2e")
-        items[:] = [item for item in items if item not in slow or _migration_of(item) in chosen]
+    items[:] = selection.ordered(selection.sampled(items, sampling.sample_from_environment()))
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.world("subprocess", "sleep", "network"))

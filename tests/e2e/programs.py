@@ -20,7 +20,7 @@ import tomllib
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from tests.e2e.apps.packages import CLIENT_LIBRARIES, IN_EACH_SAMPLE, PACKAGES, Packages
+from tests.e2e.apps.packages import CLIENT_LIBRARIES, PACKAGES, Packages
 
 HERE = Path(__file__).resolve().parent
 REPOSITORY = HERE.parents[1]
@@ -69,7 +69,7 @@ DEBIAN_PACKAGES = (
     "sudo",
     "util-linux",
 )
-#: Only the homes with Flux, Argo CD and Ceph need these, and no sample has them. The first are from conda-forge, by a program of each.
+#: Only the homes with Flux, Argo CD and Ceph need these. The first are from conda-forge, by a program of each.
 GITOPS_PACKAGES = {"age-keygen": "age=1", "argocd": "argocd-cli=3.4.3", "kustomize": "kustomize=5", "sops": "go-sops=3"}
 ARGOCD_HOME_PACKAGES = ("ceph-common", "ceph-mon", "ceph-osd", "e2fsprogs", "git", "python3-grpcio", "rbd-fuse", "redis-tools")
 #: These run the virtual machine of `vm/`, or make its disks and its system.
@@ -112,14 +112,14 @@ UNOPTIMISED = "-gcflags=all=-N -l -dwarf=false"
 BUILD_FLAGS = {
     "cilium": (UNOPTIMISED, "-tags=ipam_provider_operator", f"-ldflags=-s -w -X github.com/cilium/cilium/pkg/version.ciliumVersion={CILIUM}"),
     "cloudnative-pg": (UNOPTIMISED,),
-    "kine": (UNOPTIMISED,),
+    "kine": (UNOPTIMISED, "-gcflags=modernc.org/...=-dwarf=false"),  # its SQLite is optimised, because each request to K3s uses it
     "kustomize-controller": (UNOPTIMISED,),
     "metallb": (UNOPTIMISED,),
     "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
     "talos-vm": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
 }
-#: These take longer to build than a sample takes to run, so no sample has a test of them.
-IN_NO_SAMPLE = ("cloudnative-pg", "kustomize-controller", "metallb-controller", "metallb-speaker", "talos-init", "talos-installer", "talos-machined")
+#: Only the virtual machine needs these, and no sample has it.
+VM_PROGRAMS = ("talos-init", "talos-installer", "talos-machined")
 #: The module of a program, and those of its files and folders that are installed beside the program, by the names that they get there.
 RELEASES = {
     "cilium-agent": (
@@ -347,6 +347,8 @@ def install_servers() -> None:
 def install_vm() -> None:
     _install_debian_packages(VM_PACKAGES)
     _install_once(unpacked_folder(), "Debian's kernel, udev, boot loaders and chrony into the cache", _unpack_debian_packages)
+    for name in VM_PROGRAMS:
+        _build(name)
 
 
 def install_gitops() -> None:
@@ -360,13 +362,13 @@ def install_all() -> None:
     install_servers()
     _install_once(dependencies_folder(), "the libraries of the wheel", _install_libraries)
     for name in go_programs():
-        if name not in IN_NO_SAMPLE or not os.environ.get("SAMPLE"):
+        if name not in VM_PROGRAMS:
             _build(name)
-    for name in IN_EACH_SAMPLE if os.environ.get("SAMPLE") else PACKAGES:
+    for name in PACKAGES:
         install_app(name)
+    install_clients()
+    install_gitops()
     if not os.environ.get("SAMPLE"):
-        install_clients()
-        install_gitops()
         install_vm()
 
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.assignment.objects import ObjectIndex, annotations_of, labels_of
 from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject
 from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, rule_of
@@ -26,6 +27,7 @@ _ISSUED = "cert-manager.io/"
 #: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
 _CERT_MANAGER, _WEBHOOK_CA = "cert-manager", "cert-manager.io/allow-direct-injection"
 GITOPS_KEYS = "seed-gitops-keys"
+GLOBAL_SECRETS = "seed-global-secrets"
 _SOPS_KEYS, SEALED_SECRETS_KEY = (".agekey", ".asc"), "sealedsecrets.bitnami.com/sealed-secrets-key"
 
 
@@ -110,6 +112,16 @@ def _of_namespace(context: Context, namespace: str) -> _Found:
     return (("Secret", one) for one in context.list("source", "Secret", namespace) if one.get("type") not in _NOT_COPIED)
 
 
+def secrets_to_seed(index: ObjectIndex, namespaces: Collection[str]) -> set[ObjectKey]:
+    """The Secrets that `seed-global-secrets` would copy from these namespaces."""
+    return {key for key in index.of_kind("Secret") if key.namespace in namespaces and not _is_of_its_cluster(index.objects[key])}
+
+
+def _is_of_its_cluster(secret: Mapping[str, Any]) -> bool:
+    """Whether a Secret is a release of Helm or a token. An index has only its metadata, which lacks its type."""
+    return labels_of(secret).get("owner") == "helm" or "kubernetes.io/service-account.name" in annotations_of(secret)
+
+
 def _global_secrets(context: Context) -> _Found:
     for namespace in context.names("source").global_secrets:
         yield from _of_namespace(context, namespace)
@@ -142,7 +154,7 @@ def _gitops_keys(context: Context) -> _Found:
 
 
 _SELECTIONS: Mapping[str, Callable[[Context], _Found]] = {
-    "seed-global-secrets": _global_secrets,
+    GLOBAL_SECRETS: _global_secrets,
     "seed-tls-secrets": _certificates,
     "seed-ceph-access": _ceph_access,
     GITOPS_KEYS: _gitops_keys,

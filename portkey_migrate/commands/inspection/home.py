@@ -9,10 +9,11 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
-from portkey_migrate.apps.assignment.objects import CLAIM, annotations_of, labels_of
+from portkey_migrate.apps.assignment.objects import CLAIM
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.architectures import BuildReader
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
+from portkey_migrate.apps.platform.seed import secrets_to_seed
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.apps.storage.ways import Ways
 from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
@@ -164,8 +165,7 @@ class Home:
         index, on_talos = self.assignment.index, self.on_talos.cluster
         generators = (key for key in index.of_kind("Job", "CronJob", "ServiceAccount") if key.name.startswith(PlatformNames.secret_generators))
         namespaces = {*PlatformNames.global_secrets, *(key.namespace for key in generators)} - {"kube-system"}  # that has the Secrets of K3s itself
-        secrets = (key for key in index.of_kind("Secret") if key not in on_talos and not _is_of_its_cluster(index.objects[key]))
-        return sorted(namespaces.intersection(key.namespace for key in secrets))
+        return sorted({key.namespace for key in secrets_to_seed(index, namespaces) if key not in on_talos})
 
     def talos_serves(self, group: str) -> bool:
         """Whether Talos has the custom resources of an API group already."""
@@ -177,11 +177,6 @@ class Home:
         product = self.products[side == "target"].ingress
         found = (one for one in services if product in one["metadata"]["name"] and value_at(one, "spec.type") == "LoadBalancer")
         return [str(place["ip"]) for one in found for place in value_at(one, "status.loadBalancer.ingress") or [] if place.get("ip")]
-
-
-def _is_of_its_cluster(secret: Mapping[str, Any]) -> bool:
-    """Whether a Secret is a release of Helm or a token. Only its metadata is read, which lacks its type."""
-    return labels_of(secret).get("owner") == "helm" or "kubernetes.io/service-account.name" in annotations_of(secret)
 
 
 def work_for_the_owner(home: Home) -> Iterator[str]:
@@ -226,6 +221,7 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
         yield f"No owner could start these Pods on Talos. Before K3s ends, delete them or name them in `leave-behind`: {', '.join(pods)}."
     if routes := [describe(key) for key in unaccounted if key.kind not in (CLAIM, "Pod")]:
         yield f"These routes lead to no app. {_ACCOUNT_FOR_THEM}: {', '.join(routes)}."
+    copied = {*copied, *secrets_to_seed(home.assignment.index, home.generated_secrets)}
     others = (key for key in home.assignment.keys("unassigned") if key not in home.assignment.index.owners and key.kind != "PersistentVolume")
     if names := [describe(key) for key in others if not home.assignment.is_essential(key) and key not in copied]:
         yield f"No app uses these objects, so they do not move unless `select` of an app names them: {', '.join(names)}."

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from portkey_migrate.apps.assignment.assignment import Assignment
+from portkey_migrate.apps.assignment.assignment import Assignment, Place
 from portkey_migrate.apps.network.routes import ROUTE_KINDS, rules_of
+from portkey_migrate.apps.platform.carried import carried_settings
+from portkey_migrate.apps.platform.seed import GLOBAL_SECRETS, secrets_to_seed
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind
@@ -34,7 +36,7 @@ def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence
     ]
     return {
         "apps": apps,
-        "objects": [_object(key, assignment) for key in assignment.places],
+        "objects": [_object(key, place, assignment) for key, place in _places(assignment, plan).items()],
         "volumes": [mount.data() for mount in list_mounts(assignment, plan)],
         "hosts": _hosts(assignment),
         "unread": dict(assignment.unread),
@@ -42,8 +44,17 @@ def overview(assignment: Assignment, plan: Plan, blockers: Mapping[str, Sequence
     }
 
 
-def _object(key: ObjectKey, assignment: Assignment) -> dict[str, Any]:
-    (group, kind), place, index = group_and_kind(key.kind), assignment.places[key], assignment.index
+def _places(assignment: Assignment, plan: Plan) -> dict[ObjectKey, Place]:
+    """A setting that nothing uses is shown as platform if a task copies it, because `unassigned` says that it does not move."""
+    copied = carried_settings(plan.tasks.values())
+    if any(task.method == GLOBAL_SECRETS for task in plan.tasks.values()):
+        copied |= secrets_to_seed(assignment.index, plan.source.names.global_secrets)
+    settings = (key for key in assignment.keys("unassigned") if key in copied and not assignment.is_essential(key))
+    return {**assignment.places, **dict.fromkeys(settings, Place("platform"))}
+
+
+def _object(key: ObjectKey, place: Place, assignment: Assignment) -> dict[str, Any]:
+    (group, kind), index = group_and_kind(key.kind), assignment.index
     role = "workload" if key in index.workloads else "route" if key.kind in ROUTE_KINDS else "claim"
     details = {
         "role": role if assignment.is_essential(key) else "",

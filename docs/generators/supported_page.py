@@ -20,7 +20,7 @@ _STATES = "`migrate advance` stops at each gate."
 _VERSIONS = f"""As of {DATE}. `migrate init` proposes these where Talos cannot get [the version that K3s runs](platform.md#versions).
 For a component, the version is that of its chart. The last column shows the newest version whose program
 [has run in `make e2e`](limits.md#what-has-run-for-real).
-`migrate lint` lists the newer versions of a plan, without a warning. `migrate doctor` prints where to download this version of Helm."""
+`migrate lint` notes newer versions, except the proposed ones. `migrate doctor` prints where to download this version of Helm."""
 
 #: What is true in each state of each kind.
 _MEANINGS = {

@@ -54,6 +54,10 @@ def numbers(version: str) -> tuple[int, ...]:
 
 
 def newer_than_has_run(used: Iterable[tuple[str, str]]) -> list[str]:
-    """Of these products with their versions, those of which only older versions have run, as `talos v1.12.11`."""
+    """Of these products with their versions, those of which only older versions have run, as `talos v1.12.11`.
+
+    A proposed version is left out, because the operator has not chosen it.
+    """
     newest = {name: numbers(versions.has_run) for name, versions in VERSIONS.items() if versions.has_run}
-    return [f"{name} {version}" for name, version in dict.fromkeys(used) if name in newest and numbers(version) > newest[name]]
+    newer = ((name, version) for name, version in dict.fromkeys(used) if name in newest and numbers(version) > newest[name])
+    return [f"{name} {version}" for name, version in newer if version != VERSIONS[name].proposed]

@@ -10,7 +10,11 @@ from portkey_migrate.core.model.versions import VERSIONS
 
 @pytest.mark.parametrize(
     ("talos", "traefik", "untried"),
-    [("v1.100.0", "100.0.0", ["talos v1.100.0", "traefik 100.0.0"]), (VERSIONS["talos"].has_run, "9.0.0", [])],
+    [
+        ("v1.100.0", "100.0.0", ["talos v1.100.0", "traefik 100.0.0"]),
+        (VERSIONS["talos"].has_run, "9.0.0", []),
+        (VERSIONS["talos"].proposed, VERSIONS["traefik"].proposed, []),
+    ],
 )
 def test_version_that_is_newer_than_any_that_has_run_is_named_without_a_warning(migrate, working_folder, talos, traefik, untried):
     task = {"task": "door", "run": ["helm", "install", "door", "oci://charts.example/traefik", "--version", traefik], "done": ["true"]}

@@ -7,7 +7,6 @@ from datetime import datetime
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from portkey_migrate.core.text import duration
 from portkey_migrate.journal import outages
 
 if TYPE_CHECKING:
@@ -35,8 +34,8 @@ def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row])
 
 
 def of_last_downtime(moves: Sequence[Transition], rows: Sequence[Row]) -> str:
-    """The length and the count of an app's latest downtime. "": it has not ended, or the app has no relays."""
+    """The count for an app's latest downtime. "": it has not ended, or the app has no relays."""
     downtimes = outages.outages(moves)
     if not downtimes or downtimes[-1].until is None or not any(row.name.startswith("lead-back:") for row in rows):
         return ""
-    return f"{duration(downtimes[-1].seconds())}; {counted(downtimes[-1].ended, moves, rows)}"
+    return counted(downtimes[-1].ended, moves, rows)

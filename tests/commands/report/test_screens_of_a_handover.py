@@ -421,3 +421,9 @@ def test_list_of_apps_points_to_changes_that_a_rollback_will_meet(snapshots, now
     guard = GuardRecord(frozenset(), {}, changes={"app/vaultwarden": (now.isoformat(), change)})
     report = status_page.build(snapshots["handover-in-the-soak"](), state_folder="state/", now=now, tz=UTC, guard=guard)
     assert ("changed since its move" in report.apps[0].note) == bool(change)
+
+
+def test_downtime_of_an_app_with_relays_has_its_limit_and_its_count(snapshots, now):
+    snapshot = _with_rows_changed(snapshots["handover-in-the-soak"](), lambda row: replace(row, name=f"lead-back:{row.name}"))
+    report = status_page.build(snapshot, state_folder="state/", now=now, tz=UTC, only="app/vaultwarden")
+    assert dict(report.apps[0].facts)["downtime"] == "1m 08s (limit 3m); connections not counted"

@@ -17,7 +17,7 @@ from portkey_migrate.core.model import kept_files
 from portkey_migrate.core.model.effects import POSTPONED, end_of_rollbacks
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.text import listed
-from portkey_migrate.journal import waits
+from portkey_migrate.journal import outages, waits
 from portkey_migrate.journal.expected_downtime import expected_downtimes
 from portkey_migrate.journal.way_back import Way
 
@@ -50,7 +50,9 @@ def collect(
             "kept": _leftovers(facts),
             "old files": _old_files(facts),
         }
-    known[waits.TOPIC] = waits.of_last_downtime(past.moves, past.rows)
+    if counted := waits.of_last_downtime(past.moves, past.rows):
+        seconds = outages.outages(past.moves)[-1].seconds()
+        known[waits.TOPIC] = f"{words.outage(seconds, subject.outage)}; {counted}"
     known["last move"] = _last_move(facts)
     return tuple((topic, text) for topic, text in known.items() if text)
 

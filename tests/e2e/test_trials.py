@@ -167,7 +167,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
     status = case.migrate("status app herald")
     assert "was refused" in status
     assert "does not enforce the NetworkPolicy" in status
-    assert "It was not tried: no program on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
+    assert "Its trial on Talos was skipped: no program on Talos is known to enforce" in case.migrate("advance app herald", answer=lambda _: "y")
     assert case.served_by("http://herald.home.arpa/") == "cellar"
     assert outside_server == {"/herald"}
     case.migrate("rollback all -y")
@@ -220,7 +220,7 @@ def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_pri
     ("container", "sentence"),
     [
         ("command: [bash, -c, \"timeout 3 bash -c ': </dev/tcp/192.168.1.1/8099' && exec /app/web.py\"]", "Its last trial was inconclusive"),
-        ("securityContext: {seccompProfile: {type: Unconfined}}", "It was not tried:"),
+        ("securityContext: {seccompProfile: {type: Unconfined}}", "Its trial on Talos was skipped:"),
     ],
     ids=["needs-a-server", "is-not-admitted"],
 )

@@ -56,7 +56,7 @@ class Rehearsal(NamedTuple):
             out.append(Line(f"blocked by {', '.join(result['blocked_by'])}: {result['refusal']}", prefix="  "))
         apps = result.get("apps") or []
         if apps:
-            columns = tuple(Column(title) for title in ("APP", "STATE", "SERVED BY", "WRITES", "LOST", "TWO WRITERS", "DOWN", "BY MIGRATE"))
+            columns = tuple(Column(title) for title in ("APP", "STATE", "SERVED BY", "WRITES", "LOST", "TWO WRITERS", "TOTAL DOWNTIME"))
             out += [Line(), Table(columns, tuple(_app(app) for app in apps))]
             out += [Line(f"{app.get('name')} waited {text}") for app in apps if (text := _waits(app))]
         crashes = result.get("crashes") or {}
@@ -90,7 +90,7 @@ def _app(app: Mapping[str, Any]) -> tuple[str, ...]:
     writes = app.get("acknowledged") or {}
     serves = {"source": "K3s", "target": "Talos", "none": "none"}.get(str(app.get("serves")), "unknown")
     seconds, budget = (float(app.get(key) or 0) for key in ("outage_seconds", "outage_budget_seconds"))
-    down = words.outage(seconds, budget) if seconds <= budget else f"{duration(seconds)} in all moves"  # the limit is that of one outage
+    down = f"{duration(seconds)} (limit {duration(budget)} each time)" if budget else duration(seconds)
     return (
         str(app.get("name")),
         str(app.get("state")),
@@ -99,7 +99,6 @@ def _app(app: Mapping[str, Any]) -> tuple[str, ...]:
         str(app.get("lost_writes", "unknown")),
         duration(float(app.get("double_writer_seconds") or 0)),
         down,
-        duration(round(float(app.get("engine_outage_seconds") or 0), 2)),
     )
 
 
@@ -125,10 +124,11 @@ def _plain(value: Mapping[str, Any]) -> str:
 WHOLE_EXAMPLE = "portkey-start-apps"
 
 
-def lab_start(world: str, seed: int, kubeconfig: str, first_command: str, *, is_for_single_apps: bool) -> Lines:
-    """`migrate lab up`: what to do with the lab that has started."""
+def lab_start(world: str, seed: int, kubeconfig: str, first_command: str, *, is_for_single_apps: bool, shows_exports: bool) -> Lines:
+    """`migrate lab up`: what to do with the lab that has started. `shows_exports`: the export lines are on the screen, not read by `eval`."""
     lines = [f"The lab is running (world {world}, seed {seed})."]
     if is_for_single_apps:
         lines.append(f"It has Talos already, so move single apps. For all phases of the plan, use --world {WHOLE_EXAMPLE}.")
     kubectl = Command(f"kubectl --kubeconfig {shell_word(kubeconfig)} --context source get ns", label=" ")
-    return Lines([*lines, "To use kubectl:", kubectl, Command(first_command, label="Run the two export lines, then:")])
+    label = "Run the two export lines, then:" if shows_exports else "Next:"
+    return Lines([*lines, "To use kubectl:", kubectl, Command(first_command, label=label)])

@@ -36,7 +36,7 @@ def for_the_question(subjects: Subjects, subject: Subject) -> list[str]:
     trial = subjects.journal.latest_trials().get(subject.id) if subject.serves != "target" else None
     if trial is None or trial.result is None:
         obstacle = trial.obstacle if trial is not None else why_never_tried(subjects, subject)
-        return [f"It was not tried: {obstacle.rstrip('.')}."] if app is not None and obstacle else []
+        return [f"Its trial on Talos was skipped: {obstacle.rstrip('.')}."] if app is not None and obstacle else []
     if trial.result.outcome == FAILED and app is not None and app.trial == ACCEPT_FAILURE:
         return ["Its last trial failed, which the plan accepts."]
     return [f"Its last trial {trial.summary}.", *(trial.result.sentences[:1] if trial.result.outcome == INCONCLUSIVE else ())]

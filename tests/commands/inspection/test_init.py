@@ -249,7 +249,10 @@ def test_lab_starts_without_a_plan(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(lab_session, "up", up)
     assert main(["lab", "up", "--world", "attic"]) == 0
     assert folders == [tmp_path]
-    assert "then: migrate init" in capsys.readouterr().err
+    assert "Next: migrate init" in capsys.readouterr().err  # as with `eval`
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    assert main(["lab", "up", "--world", "attic"]) == 0
+    assert "Run the two export lines, then:" in capsys.readouterr().err
 
 
 def test_contexts_are_remembered_for_the_next_commands(tmp_path: Path) -> None:

@@ -77,7 +77,7 @@ def decline_the_move(harness):
     [
         ("passed", "passed", "Its last trial passed."),
         ("inconclusive", "inconclusive", f"Its last trial was inconclusive. {FINDING}."),
-        ("no-room", "not-tried", "It was not tried: Talos has no room."),
+        ("no-room", "not-tried", "Its trial on Talos was skipped: Talos has no room."),
     ],
 )
 def test_app_moves_with_one_question_that_has_the_result(harness, questions, ends, end, result, sentence):
@@ -143,7 +143,7 @@ def test_plan_without_the_key_has_no_trial(harness, questions):
 def test_question_and_dry_run_say_that_the_lab_has_no_trial(harness, questions):
     assert harness.run(lambda engine: preview(engine.subjects, "app/x")).words["trial"] == "none, because the lab runs no code of an app"
     assert harness.run(MOVE).state == "protected"
-    assert questions == ["Go? It was not tried: the lab runs no code of an app."]
+    assert questions == ["Go? Its trial on Talos was skipped: the lab runs no code of an app."]
 
 
 # ---- before all apps stop together ----

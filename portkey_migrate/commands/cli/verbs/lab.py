@@ -42,7 +42,9 @@ def up(world: str, seed: int, shared: run_command.SharedOptions) -> None:
     exports = lab_session.up(world=world, seed=seed, folder=paths.home_or_here(shared.home))
     printing.result(Lines(tuple(f"export {name}={shell_line([value])}" for name, value in exports.items())), "name")
     next_ = lab_session.first_command(world) if paths.has_plan(shared.home) else "migrate init"
-    printing.notice(lab_start(world, seed, lab_session.kubeconfig(exports), next_, is_for_single_apps=lab_session.is_for_single_apps(world)))
+    kubeconfig = lab_session.kubeconfig(exports)
+    is_for_single_apps = lab_session.is_for_single_apps(world)
+    printing.notice(lab_start(world, seed, kubeconfig, next_, is_for_single_apps=is_for_single_apps, shows_exports=sys.stdout.isatty()))
 
 
 @command.command("wait")

@@ -25,6 +25,7 @@ from portkey_migrate.journal import guard_file, lock, outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
 from portkey_migrate.moves.comparison import Record, answer, compare
 from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.rollback.waivers import command_after_rollback_by_hand
 from portkey_migrate.moves.triggers.refresh import find_outdated
 from portkey_migrate.traffic.answers import checks as answers_checks
 from portkey_migrate.traffic.answers.record import Severity
@@ -188,13 +189,8 @@ class Guard:
         if _is_open_again(context, close_fence("source", inventory)):
             text = "Whatever scales it up there starts a second copy of the app."
             yield Finding(f"{subject.id}:fence", messages.problem(subject.id, f"Pod starts of {name} are allowed again on K3s", text), is_wrong=True)
-        # Pods, and not replicas: Argo CD can scale it up while the fence still blocks its Pods.
-        was_stopped = inventory.adoption is not None or any(step.name in context.changes for step in scale("source", inventory, up=False))
-        if was_stopped and pods_of(context, "source"):
-            text = "Its users are on Talos, so two copies of the app are running."
-            if runs_only_on_k3s(context):
-                text = f"It does not run on Talos. If you have rolled it back by hand, record that with `migrate rollback {arguments(subject.id)}`."
-            yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{name} runs on K3s again", text), is_wrong=True)
+        if inventory.adoption is not None or any(step.name in context.changes for step in scale("source", inventory, up=False)):
+            yield from _started_again(subject, context)
         found = compare(Record(subjects.journal, subject.id), context) if inventory.adoption is None else []
         self._changes[subject.id] = answer(found, context)
         if left := "; ".join(change.text for change in found if change.remedy):
@@ -203,6 +199,17 @@ class Guard:
                 title, ends_rollback = f"{name} has a new image on Talos", subject.id
                 text += " A rollback to K3s can lose data from now on, because the old version may not be able to read what the new one writes."
             yield Finding(f"{subject.id}:changes:{left}", messages.problem(subject.id, title, text), ends_rollback=ends_rollback)
+
+
+def _started_again(subject: Subject, context: Context) -> Iterator[Finding]:
+    """For an app that was stopped on K3s."""
+    if runs_only_on_k3s(context):
+        text = f"It does not run on Talos. If you have rolled it back by hand, record that with `{command_after_rollback_by_hand(context)}`."
+    elif pods_of(context, "source"):  # Pods, and not replicas: Argo CD can scale it up while the fence still blocks its Pods
+        text = "Its users are on Talos, so two copies of the app are running."
+    else:
+        return
+    yield Finding(f"{subject.id}:runs", messages.problem(subject.id, f"{subject.name} runs on K3s again", text), is_wrong=True)
 
 
 def _answers(subject: Subject, context: Context) -> Iterator[Finding]:

@@ -29,7 +29,6 @@ from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import OWNER_CAN_MEND
 from portkey_migrate.core.model.tasks import ADOPTED, FINISH_TASK, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
-from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.copy import copies
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
@@ -49,7 +48,7 @@ from portkey_migrate.moves.engine.trial_run import TrialRun
 from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
 from portkey_migrate.moves.rollback.rows import states_to_roll_back_to, staying_steps
 from portkey_migrate.moves.rollback.undos import refuse_rollback_that_skips, rows_of_rollback
-from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, WITHOUT_COPY, RollbackNeeds, Waiver, before_talos_returns
+from portkey_migrate.moves.rollback.waivers import TALOS_IS_OFF, RollbackNeeds, Waiver, before_talos_returns, command_after_rollback_by_hand
 from portkey_migrate.moves.rollback.without_talos import rows_to_complete, target_has_ended
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
@@ -400,8 +399,7 @@ class Transitions:
             return
         context = self.subjects.context(subject)
         if runs_only_on_k3s(context):
-            command = f"migrate rollback {arguments(subject.id)}"
-            hint = Hint(f"{command} {WITHOUT_COPY}" if inventory_of(context).copied else command, "after a rollback by hand")
+            hint = Hint(command_after_rollback_by_hand(context), "after a rollback by hand")
             raise Refused(f"{subject.id} runs on K3s again, and not on Talos", hint=hint)
 
     def _roll_back_undone(self, subject: Subject, name: str) -> Outcome:

@@ -22,6 +22,7 @@ from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import AppInventory, Host, Inventory, Ref, value_at
 from portkey_migrate.core.model.inventory import HTTP
+from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import count
 from portkey_migrate.journal.rows import NewRow, Row, Subject
 from portkey_migrate.journal.stored_texts import Purpose
@@ -328,3 +329,9 @@ def before_talos_returns(subject: Subject, rows: Sequence[Row], inventory: Inven
     elif steps := [name.removeprefix("undo-") for name in names if name.startswith("undo-")]:
         lines.append(f"Until then, these steps take effect again when Talos is switched on: {', '.join(steps)}")
     return lines
+
+
+def command_after_rollback_by_hand(context: Context) -> str:
+    """The command that records it. A copy back would replace what the app has written on K3s since."""
+    command = f"migrate rollback {arguments(context.subject)}"
+    return f"{command} {WITHOUT_COPY}" if inventory_of(context).copied else command

@@ -5,9 +5,11 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.workloads.running_app import runs_only_on_k3s
+from portkey_migrate.commands.session.guard import _started_again
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Member
+from portkey_migrate.journal.rows import Subject
 from tests.support.fake_cluster import FakeCluster
 from tests.support.inventories import make_inventory
 from tests.support.journals import EMPTY_PLAN
@@ -33,3 +35,9 @@ def test_pod_on_k3s_counts_although_the_cron_job_is_also_scheduled_on_talos():
     owners = [{"kind": "Job", "name": "fetch-1"}]
     pod = {"kind": "Pod", "metadata": {"name": "fetch-1-a", "namespace": "mail", "ownerReferences": owners}, "status": {"phase": "Running"}}
     assert runs_only_on_k3s(context_with(SIDES, [pod]))
+
+
+@pytest.mark.parametrize(("side", "titles"), [("source", ["mail runs on K3s again"]), ("target", [])])
+def test_guard_reports_an_idle_cron_job_that_is_back_on_k3s(side, titles):
+    findings = _started_again(Subject("app", "mail", "protected", 0), context_with([side]))
+    assert [finding.message.title for finding in findings] == titles

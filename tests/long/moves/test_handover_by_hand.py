@@ -200,7 +200,8 @@ def test_copy_of_a_release_gets_a_new_runbook_and_is_not_copied_over_afterwards(
                 _run_command(argv)
                 operator.wait(20)
 
-        assert "rolled it back by hand" in " ".join(operator.run_command("guard").out.split())
+        advice = " ".join(operator.run_command("guard").out.split())
+        assert "rolled it back by hand, record that with `migrate rollback app notes --without-copy`" in advice
         refusal = operator.run_command("rollback", "app", "notes", "-y")
         assert (refusal.code, "--without-copy" in refusal.err) == (3, True), refusal.err
         recorded = outcomes.run(operator, "rollback", "app", "notes", "--without-copy", "--confirm", "attic")

@@ -23,7 +23,7 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.pools import ipv4_network
-from portkey_migrate.traffic.answers.trusted_proxies import networks_of_nodes, pod_network
+from portkey_migrate.traffic.answers.trusted_proxies import networks_of_talos, pod_network
 
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
 #: Kubernetes gives the first 256 addresses of a large range only to Services that ask for them (facts/kubernetes#fixed-cluster-ips).
@@ -166,7 +166,7 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
         problems.append(known_loss(context, "client-address", f"{what}, and cannot admit or ban them by theirs"))
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))
-    of_target = networks_of_nodes(context, "target") if inventory.network_needs.pod_networks and context.has_target else []
+    of_target = networks_of_talos(context) if inventory.network_needs.pod_networks else []
     named = [network for text in inventory.network_needs.pod_networks if (network := ipv4_network(text))]
     if named and not (of_target and all(any(map(network.subnet_of, named)) for network in of_target)):
         new = f"Pods of Talos are in {pod_network(of_target)}" if of_target else "Pods of Talos may be in another one"

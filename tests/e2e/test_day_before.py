@@ -72,8 +72,12 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
     # The API server accepts this change of an Ingress, but no new Ingress with two classes.
     k3s.kubectl("patch", "--namespace=meter", "ingress/meter", '--patch={"spec": {"ingressClassName": "traefik"}}')
     k3s.kubectl("annotate", "--namespace=meter", "ingress/meter", "kubernetes.io/ingress.class=nginx")
+    proxies = k3s.volume_folder("meter", "meter") / "proxies"
+    proxies.write_text("10.42.0.0/16")
 
     printed = refusal(home, "preflight")
+    assert re.search(r"app-trusts-the-new-proxies.* /data/proxies .* add 10.44.0.0/16", printed)
+    proxies.write_text("10.42.0.0/16 10.44.0.0/16")
     assert re.search(r"talos-kernel-suffices.* CronJob tunnel .* SYS_MODULE", printed)
     assert re.search(r"copies-are-valid.* Ingress/meter/meter: .*ingressClassName", printed)
     assert re.search(r"images-outlive-k3s.* takes meter:1 from the disk of K3s", printed)
@@ -101,6 +105,8 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
     assert {verdicts[check] for check in ("talos-kernel-suffices", "copies-are-valid", "images-outlive-k3s", "pods-pass-pod-security")} == {"ok"}
     k3s.kubectl("set", "image", "--namespace=tunnel", "cronjob/tunnel", "main=meter.home.arpa/tunnel:1")
     assert "from app/meter, which does not start before it" in refusal(home, "advance task begin-downtime")
+    proxies.write_text("10.42.0.0/16")
+    assert "meter (the trusted proxies in /data/proxies" in refusal(home, "advance task begin-downtime")
     assert home.downtimes() == []
 
     for app in ("tunnel", "meter"):

@@ -1,5 +1,8 @@
 """Homes with one machine whose evening would go wrong only after the disk is erased."""
 
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.traffic.answers import trusted_proxies
+
 
 def test_external_ip_of_the_machine_stays(load):
     home = load("one-machine", "external-ips")
@@ -27,4 +30,17 @@ def test_imported_image_blocks_until_a_registry_has_it(load):
     bot = home.k3s.objects["Deployment", "bot", "bot"]
     bot["spec"]["template"]["spec"]["containers"] = [{"name": "main", "image": "example.org/bot:1"}]
     home.k3s.put(bot)
+    assert home.findings() == {}
+
+
+def test_list_of_proxies_blocks_until_it_has_the_planned_pod_network(load, monkeypatch):
+    home = load("one-machine", "external-ips", "own-dns")
+    (node,) = home.k3s.all("Node")
+    home.k3s.put({**node, "spec": {"podCIDR": "10.42.0.0/24"}})
+    found = ["10.42.0.0/16 /config/configuration.yaml"]
+    monkeypatch.setattr(trusted_proxies, "run_in", lambda *_: CommandResult(0, "\n".join(found), ""))
+    home.init(all_at_once=True)
+    refusals = {(check["check"], check["fix"]) for check in home.preflight() if check["verdict"] == "block"}
+    assert refusals == {("app-trusts-the-new-proxies", "add 10.44.0.0/16 to that list, on K3s")}
+    found.append("10.44.0.0/16 /config/configuration.yaml")
     assert home.findings() == {}

@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from dataclasses import replace
 from ipaddress import IPv4Network
 
 import pytest
@@ -10,7 +11,8 @@ import pytest
 from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.traffic.answers.checks import ANY_DIFFERENCE, compare
 from portkey_migrate.traffic.answers.record import Comparison, Request, differences
-from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, lists_without_talos, remedy_for
+from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, lists_without_talos, networks_of_talos, remedy_for
+from tests.support.demanding_app import all_at_once, home_with
 from tests.support.fake_clock import FakeClock
 from tests.support.vaultwarden import clusters
 
@@ -83,3 +85,20 @@ def test_lasting_refusal_ends_the_wait_of_a_downtime(clusters):
     clusters.clock.sleep(10)
     result = compare(comparison, "answers", [request], ANY_DIFFERENCE, "target")
     assert (result.verdict, result.message.endswith("add 10.244.0.0/16 to its list of trusted proxies")) == ("block", True)
+
+
+@pytest.mark.parametrize(
+    ("written", "is_own_configuration", "expected"),
+    [
+        ("machine: {}", False, "10.44.0.0/16"),
+        ("machine: {}", True, "10.244.0.0/16"),
+        ("cluster: {network: {podSubnets: [10.50.0.0/16, 'fd00::/56']}}", False, "10.50.0.0/16"),
+        ("{kind: KubeNetworkConfig, podSubnets: [10.50.0.0/16]}", True, "10.50.0.0/16"),
+    ],
+)
+def test_evening_takes_the_pod_network_that_the_machine_will_get(tmp_path, written, is_own_configuration, expected):
+    (tmp_path / "own.yaml").write_text(written)
+    home = all_at_once(home_with(), tmp_path, "own.yaml")
+    machine = replace(home.plan.nodes["attic"], config="own.yaml" if is_own_configuration else "")
+    home.plan = replace(home.plan, nodes={"attic": machine}, target=replace(home.plan.target, facts={"pods": "10.44.0.0/16"}))
+    assert networks_of_talos(home.context(home.inventory())) == [IPv4Network(expected)]

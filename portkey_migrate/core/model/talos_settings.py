@@ -10,7 +10,7 @@ from portkey_migrate.core.model.plan import Node, Plan
 
 #: The oldest and the newest minor version of Kubernetes 1 that each Talos accepts (facts/talos#versions-of-kubernetes).
 KUBERNETES_OF_TALOS: dict[tuple[int, ...], tuple[int, int]] = {(1, 12): (30, 35), (1, 13): (31, 36), (1, 14): (32, 37)}
-_DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
+DEFAULT_NETWORKS = {"pods": "10.244.0.0/16", "services": "10.96.0.0/12"}
 
 
 def minor(version: str) -> tuple[int, ...]:
@@ -53,7 +53,7 @@ def address_problems(plan: Plan, node: Node, address: str) -> Iterator[str]:
     vip = facts.get("vip", "")
     others = {f"the address of {node.name}": str(own.ip) if own else "", "the gateway": settings.gateway, "the name server": settings.nameserver}
     yield from (f"the virtual address {vip} is {what}" for what, other in others.items() if vip and other == vip)
-    for key, default in _DEFAULT_NETWORKS.items():
+    for key, default in DEFAULT_NETWORKS.items():
         network = ip_network(facts.get(key, default), strict=False)
         inside = [other for other in dict.fromkeys((*others.values(), vip)) if other and ip_address(other) in network]
         if inside:

@@ -142,6 +142,7 @@ CUTOVER = (
 PREPARATION_AT_ONCE = tuple(sorted((*PREPARATION, "copies-are-valid", "images-outlive-k3s")))
 #: Before an app stops, if everything moves at once. `plan-can-finish` runs them for all apps before the first one stops.
 STOP_AT_ONCE = (
+    "app-trusts-the-new-proxies",
     "host-paths-exist-on-talos",
     "local-time-is-kept",
     "node-selectors-match",

@@ -13,10 +13,12 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import value_at
+from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.model.talos_settings import DEFAULT_NETWORKS
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, visible
+from portkey_migrate.systems.talos.documents import documents_of
 from portkey_migrate.traffic.addresses.pools import ipv4_network
 
 #: K3s and Talos give each node a part of a network of this size.
@@ -28,6 +30,24 @@ _OF_HOME_ASSISTANT = "/.storage/http"
 def networks_of_nodes(context: Context, side: str) -> list[IPv4Network]:
     """The part of the Pod network that each node of a cluster has."""
     return [network for node in context.list(side, "Node") if (network := ipv4_network(str(value_at(node, "spec.podCIDR"))))]
+
+
+def networks_of_talos(context: Context) -> list[IPv4Network]:
+    """Where the Pods of Talos are, or will be if everything moves at once. Empty: that is not known yet."""
+    plan = context.plan
+    if plan.all_at_once is None:
+        return networks_of_nodes(context, "target") if context.has_target else []
+    planned = (text for machine in plan.nodes.values() if machine.becomes == "controlplane" for text in _planned_subnets(machine, plan))
+    return sorted({network for text in planned if (network := ipv4_network(str(text)))})
+
+
+def _planned_subnets(machine: Node, plan: Plan) -> Sequence[str]:
+    """A patch replaces `target.pods`, and the operator's own configuration does not get it (facts/talos#machine-configuration)."""
+    of_plan = "" if machine.config else plan.target.facts.get("pods")
+    subnets = [of_plan or DEFAULT_NETWORKS["pods"]]
+    for document in documents_of(machine, plan):
+        subnets = value_at(document, "cluster.network.podSubnets") or document.get("podSubnets") or subnets
+    return subnets
 
 
 def explain_refusal(before: int, now: int, of_k3s: Sequence[IPv4Network], of_talos: Sequence[IPv4Network]) -> str:
@@ -45,11 +65,17 @@ def pod_network(parts: Sequence[IPv4Network]) -> str:
     return listed(sorted({str(part.supernet(new_prefix=min(part.prefixlen, _USUAL_PREFIX))) for part in parts}))
 
 
-@check(real_case="test_ordinary_apps.py::test_app_that_trusts_only_the_proxies_of_k3s", sources="facts/kubernetes#connections-between-clusters")
+@check(
+    real_case="test_ordinary_apps.py::test_app_that_trusts_only_the_proxies_of_k3s",
+    needs_target=False,
+    sources="facts/kubernetes#connections-between-clusters",
+)
 def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     """No list of trusted proxies in the app's variables or mounted files has the Pod network of K3s without that of Talos."""
-    inventory, of_k3s, of_talos = inventory_of(context), networks_of_nodes(context, "source"), networks_of_nodes(context, "target")
-    if not (inventory.hosts and context.rollback_seconds and of_k3s and of_talos) or pod_network(of_k3s) == pod_network(of_talos):
+    inventory, of_k3s, of_talos = inventory_of(context), networks_of_nodes(context, "source"), networks_of_talos(context)
+    if not of_talos:
+        return skip("the Pod network of Talos is not known", cluster="both")
+    if not (inventory.hosts and context.rollback_seconds and of_k3s) or pod_network(of_k3s) == pod_network(of_talos):
         return skip("no downtime brings the app proxies in another network", cluster="both")
     script, places, unread = files(__package__).joinpath("find_proxies.sh").read_text(), [], []
     remedies = []

@@ -55,7 +55,7 @@ app:
   resolve forgotten stays: operator-agrees
 app, all at once:
   advance planned prepared: [*app-prepared, copies-are-valid images-outlive-k3s]
-  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
+  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open app-trusts-the-new-proxies objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees

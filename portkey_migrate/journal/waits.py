@@ -7,14 +7,15 @@ from datetime import datetime
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
+from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.journal import outages
 
 if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Row, Transition
 
 COUNT = "count-connections:"  # begins the name of that row
-NOT_COUNTED = "connections not counted"  # also begins the stored result of a count that has failed
 TOPIC = "downtime"  # among the facts of an app
+_NOT_COUNTED = ok("connections not counted", given_up=None)
 
 
 def start_of_count(moves: Sequence[Transition]) -> datetime | None:
@@ -25,12 +26,15 @@ def start_of_count(moves: Sequence[Transition]) -> datetime | None:
     return None
 
 
-def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row]) -> str:
-    """The count for the downtime to which the transition `after` belongs. `moves`: those of its app, the oldest first."""
+def counted(after: Transition, moves: Sequence[Transition], rows: Iterable[Row]) -> CheckResult:
+    """The count for the downtime to which the transition `after` belongs. `moves`: those of its app, the oldest first.
+
+    Its value `given_up` is None if the count is missing or has failed.
+    """
     later = takewhile(lambda move: move.down_from is None, (move for move in moves if move.id > after.id))
     ids = {after.id, *(move.id for move in later)}
     results = (row.result for row in rows if row.transition in ids and row.name.startswith(COUNT))
-    return next((result.message for result in results if result is not None and "given_up" in result.values), NOT_COUNTED)
+    return next((result for result in results if result is not None and "given_up" in result.values), _NOT_COUNTED)
 
 
 def of_last_downtime(moves: Sequence[Transition], rows: Sequence[Row]) -> str:
@@ -38,4 +42,4 @@ def of_last_downtime(moves: Sequence[Transition], rows: Sequence[Row]) -> str:
     downtimes = outages.outages(moves)
     if not downtimes or downtimes[-1].until is None or not any(row.name.startswith("lead-back:") for row in rows):
         return ""
-    return counted(downtimes[-1].ended, moves, rows)
+    return counted(downtimes[-1].ended, moves, rows).message

@@ -117,7 +117,8 @@ def test_a_rollback_by_hand_does_not_get_the_count_of_the_move(context, directio
 def test_a_downtime_does_not_get_the_count_of_the_next_one():
     moves = [SimpleNamespace(id=n, down_from=since) for n, since in enumerate(("noon", None, "evening", None))]
     rows = [SimpleNamespace(transition=3, name=f"{waits.COUNT}target/wiki/wiki", result=ok("2 given up", given_up=2))]
-    assert [waits.counted(move, moves, rows) for move in moves[1:3]] == ["connections not counted", "2 given up"]
+    counts = [waits.counted(move, moves, rows) for move in moves[1:3]]
+    assert [(one.message, one.values["given_up"]) for one in counts] == [("connections not counted", None), ("2 given up", 2)]
 
 
 @pytest.mark.parametrize(

@@ -72,9 +72,9 @@ class History(NamedTuple):
         move, moves = entry.move.transition, [one.move.transition for one in self.entries if one.move is not None and one.subject == entry.subject]
         ended = (one.seconds() for one in outages.outages(moves) if one.until and move.begun < one.until <= (move.ended or one.until))
         counted = waits.counted(move, moves, chain.from_iterable(one.move.rows for one in self.entries if one.move is not None))
-        if not counted.startswith(waits.NOT_COUNTED):
-            return [f"Was down {duration(seconds)}; {counted}." for seconds in ended]
-        return [f"{'. '.join([f'Was down {duration(seconds)}', *words.over_the_wait(seconds, limit)])}; {counted}." for seconds in ended]
+        if counted.values["given_up"] is not None:
+            return [f"Was down {duration(seconds)}; {counted.message}." for seconds in ended]
+        return [f"{'. '.join([f'Was down {duration(seconds)}', *words.over_the_wait(seconds, limit)])}; {counted.message}." for seconds in ended]
 
     def _refusal(self, one: Any, latest: datetime) -> tuple[str, ...]:
         """Checks that ran without a move: they blocked it, or a preflight ran them."""

@@ -86,7 +86,7 @@ class Operator:
             assert status in (process.wait(), None), f"`migrate {command}` exited with {process.returncode}:\n{output[-3000:]}"
         self.last_output = output
         self.after_command(command)
-        return " ".join(output.split())
+        return " ".join(word for word in output.split() if word != "\\")  # a long command is printed in several lines
 
     def accept_losses(self, refusal):
         """Pastes the lines of a refusal where it says, and returns the losses."""
@@ -107,7 +107,9 @@ class Operator:
 
     def blocking_checks(self, subject):
         """Expects that `migrate advance SUBJECT` is blocked, and returns by which checks."""
-        return re.findall(r"✖ ([a-z0-9-]+) \S+ block:", self.migrate(f"advance {subject} -y", status=3))
+        self.migrate(f"advance {subject} -y --events jsonl", status=3)
+        events = [json.loads(line) for line in self.last_output.splitlines() if line.startswith("{")]
+        return [event["name"] for event in events if event["event"] == "check" and event["verdict"] == "block"]
 
     def edit(self, file, change):
         """Merges values into a file of the plan, such as "apps.yaml", or into `settings`."""

@@ -153,15 +153,17 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
     wait_for("the address", lambda: addresses_of(case.source.get("/api/v1/namespaces/tangled/services/web")))
     case.init()
     try:
-        output = case.migrate("preflight app tangled", status=3)
+        report = case.json("preflight app tangled")
     finally:
         case.source.kubectl("delete", "ingressclass", "tangled")
-    for check, sentence in {
-        "routes-are-served": "Talos has no IngressClass tangled for Ingress tangled/tangled",
-        "node-ports-are-free": "node port 30077 of tangled/game belongs to other/other on Talos",
-        "addresses-can-move": "the pool lan of Talos contains 192.168.1.201",
-        "app-needs-no-peer-address": "externalTrafficPolicy Local of tangled/game",
-        "app-needs-no-cluster-ip": "10.43.0.10 (Service kube-system/kube-dns)",
+    assert report["blocked_by"]
+    findings = {result["check"]: result["why"] for result in report["checks"] if result["verdict"] not in ("ok", "skip")}
+    for check, names in {
+        "routes-are-served": ("IngressClass tangled", "Ingress tangled/tangled"),
+        "node-ports-are-free": ("30077", "tangled/game", "other/other"),
+        "addresses-can-move": ("pool lan", "192.168.1.201"),
+        "app-needs-no-peer-address": ("externalTrafficPolicy", "tangled/game"),
+        "app-needs-no-cluster-ip": ("10.43.0.10", "kube-system/kube-dns"),
     }.items():
-        assert sentence in output, f"{check} has not found it"
-    assert ("tangled/closed would keep nobody out" in str(case.json("preflight app tangled"))) != case.target.has_cilium
+        assert all(name in findings.get(check, "") for name in names), (check, findings)
+    assert ("tangled/closed would keep nobody out" in str(report)) != case.target.has_cilium

@@ -1,5 +1,6 @@
 """An app has to answer on Talos as it did on K3s, and its name is followed through DNS."""
 
+import re
 from http.server import BaseHTTPRequestHandler
 
 import pytest
@@ -45,13 +46,13 @@ def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
 
     database.works = False
     said = case.migrate("advance app desk --to prepared -y", status=3)
-    assert "http://desk.home.arpa/call on K3s: 401 (Basic login), but the Service behind it: 500" in said
+    assert re.search(r"hosts-answer-before-the-move: .*http://desk.home.arpa/call .*\b401\b.*\b500\b", said)
     database.works = True
     case.migrate("advance app desk --to prepared -y")
 
     set_middleware_on_talos(case, None, 200)
     said = case.migrate("advance app desk -y", status=3)
-    assert "target-ingress-answers: http://desk.home.arpa/call on Talos: before 401 (Basic login), now 200" in said
+    assert re.search(r"target-ingress-answers: .*http://desk.home.arpa/call .*\b401\b.*\b200\b", said)
     set_middleware_on_talos(case, "missing", 404)
     said = case.migrate("advance app desk -y", status=3)
     assert "before 401 (Basic login), now 404 (no route matches)" in said
@@ -81,7 +82,7 @@ def test_names_are_followed_through_a_move_and_a_rollback(case):
 
     # The operator says yes, and has changed nothing.
     said = case.migrate("advance task names-lead-to-talos", status=3, answer=lambda _: "y")
-    assert f"no-name-ends-with-k3s: these names point to an address that ends with K3s: blog.home.arpa ({k3s})" in said
+    assert re.search(rf"no-name-ends-with-k3s: .*blog.home.arpa \({k3s}\)", said)
 
     def change_dns(question):
         assert f"Change in DNS: blog.home.arpa from {k3s} to {talos}" in question

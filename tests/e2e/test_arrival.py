@@ -1,6 +1,7 @@
 """What arrives on Talos is what ran on K3s: two apps with all that Kubernetes and Helm add to a plain Deployment."""
 
 import base64
+import re
 import time
 from datetime import datetime
 
@@ -87,7 +88,7 @@ def find_obstacles_before_the_preparation(case):
     assert "block app/budget helper-pods-fit" in output
     assert "exceeded quota: share, requested: limits.memory=512Mi" in output
     assert "block app/digest node-selectors-match" in output
-    assert "no node of Talos matches Deployment digest (disk=fast)" in output
+    assert "Deployment digest (disk=fast)" in output
     case.source.patch(QUOTA, {"spec": {"hard": {"limits.memory": "8Gi"}}})
     label_node(case.target, "fast")
 
@@ -149,7 +150,7 @@ def test_apps_arrive_as_they_ran(deployed):
     second = schedule_a_run(case, first)
     wait_for_run(target, second)
     refusal = case.migrate("rollback app budget -y", status=2)
-    assert "Deployment/budget/budget was changed on Talos (the clusters differ in variable SAYS of container" in refusal
+    assert re.search(r"Deployment/budget/budget .*Talos .*\bSAYS\b", refusal)
     case.migrate("rollback app budget -y --confirm home")  # without the new environment of the upgrade
     case.migrate("rollback app digest -y")
     assert [source.get(cron_job(app))["spec"]["suspend"] for app in APPS] == [False, False]

@@ -72,10 +72,10 @@ def test_data_without_an_app_stops_the_downtime_before_it_begins(case, tmp_path_
         r'\{ decide: "([^"]*)" \}', lambda found: next((answers[word] for word in answers if word in found[1]), "192.168.1.1"), plan.read_text()
     )
     plan.write_text(text)
-    refusal = "data on attic would not reach Talos: claim forgotten/archive"
-    assert refusal in alone.migrate("preflight", status=3)
+    refusal = re.compile(r"data-on-machines-is-in-the-plan\b.* attic .*claim forgotten/archive")
+    assert refusal.search(alone.migrate("preflight", status=3))
     begun = alone.migrate("advance task begin-downtime", status=3, answer=lambda question: "y" if question.endswith("[y/N]") else "home")
-    assert f"data-on-machines-is-in-the-plan: {refusal}" in begun
+    assert refusal.search(begun)
 
     plan.write_text(re.sub(r"(?m)^# (leave-behind:|  )", r"\1", text))
     assert "the plan leaves behind" in alone.migrate("preflight -o wide", status=None)

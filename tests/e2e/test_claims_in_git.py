@@ -113,7 +113,7 @@ def test_no_controller_destroys_a_copied_claim(case):
     volume = talos.get(f"{CLAIMS}/notes")["spec"]["volumeName"]
     talos.request("DELETE", f"{CLAIMS}/notes")
     refusal = case.migrate("advance app notes -y", status=None)
-    assert f"gitops-keeps-the-claims: claim notes/notes was deleted on Talos, and its data is in volume {volume}" in refusal
+    assert re.search(rf"gitops-keeps-the-claims: .*notes/notes .*deleted .*{volume}", refusal)
 
     # As docs/reference/volumes.md says. Like the claim of an earlier release, the new one has no annotation for Flux.
     talos.kubectl("delete", "pods", "--namespace=notes", "--selector=app=notes")

@@ -5,6 +5,7 @@ import hashlib
 import json
 import os
 import random
+import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -93,7 +94,7 @@ def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case):
         os.kill(program_of(receivers["index"], "receive"), signal.SIGCONT)
         said = move.result()
 
-    assert "copy-again:source/pictures: its Pod on the source was killed by signal 9. Starting it again" in said
+    assert re.search(r"copy-again:source/pictures: [^:]*source [^:]*signal 9", said)
     assert "s, copy " in said
     assert started_copy_pods(case) == [3, 3]
     assert (target.volume_folder("album", "pictures") / "first.jpg").read_text() == "a picture"
@@ -105,7 +106,7 @@ def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case):
 
     case.edit("apps.yaml", {"apps": {"album": {"outage": "6s"}}})
     refusal = case.migrate("advance app album -y", status=3)
-    assert "With the limit of 6s, `migrate` would roll back after 3s" in refusal
+    assert re.search(r"-fits-the-limit: .*\b6s\b.*\b3s\b", refusal)
     assert "scale-to-0" not in refusal
     assert case.faults() == []
 

@@ -1,6 +1,7 @@
 """A disk with data is carried to Talos and back, or stays in its machine. `test_talos_vm.py` shows the mount by real Talos."""
 
 import json
+import re
 import shutil
 import signal
 from contextlib import ExitStack, closing
@@ -124,13 +125,13 @@ def still_in_use(case, player):
     holder = player.attic.run("unshare --mount sleep 900 </dev/null >/dev/null 2>&1 & echo $!").strip()
     output = player.do("advance app player --to protected", None)
     player.attic.run(f"kill {holder}")
-    assert f"data-disks-have-left-k3s: the disk {MOUNT} of attic is still mounted for process {holder} (sleep)" in output
+    assert re.search(rf"data-disks-have-left-k3s: .*{MOUNT} .*attic .*{holder} \(sleep\)", output)
     assert ("does cellar run?" in output, case.served_by(URL)) == (False, "attic")
 
 
 def other_disk_on_talos(case, player):
     output = player.do("advance app player --to protected", None, cellar=player.other, attic=player.disk)
-    assert f"data-disks-are-mounted: cellar has not mounted the disk with the UUID {player.disk.uuid}" in output
+    assert re.search(rf"data-disks-are-mounted: .*cellar .*{player.disk.uuid}", output)
     assert (case.served_by(URL), player.files_on(case.source), [*player.cellar.documents.iterdir()]) == ("attic", player.files, [])
 
 

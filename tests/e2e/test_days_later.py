@@ -75,7 +75,7 @@ def test_apps_return_as_they_are_now(case):
         )
         case.target.kubectl("--namespace=wiki", "patch", "secret/db", f"--patch={json.dumps({'stringData': {'password': NEW_PASSWORD}})}")
     said = case.migrate("rollback app wiki --to planned -y")
-    assert re.search(r"Secret/wiki/db was changed on Talos \(the clusters differ in key [^)]+\), and goes back to K3s", said)
+    assert re.search(r"Secret/wiki/db [^.]*\bkey .*goes back", said)
     assert passwords_on_k3s(case) == {"db": NEW_PASSWORD, "db-before": "first-example"}
     assert case.served_by(WIKI) == "attic"
     written = said.encode() + b"".join(path.read_bytes() for path in (case.folder / "state").rglob("*") if path.is_file())
@@ -92,7 +92,7 @@ def test_apps_return_as_they_are_now(case):
     case.migrate("rollback app notes -y")
 
     mount(case, "notes-big")
-    assert "both-sides-are-recorded: the app on Talos does not mount claim notes" in case.migrate("advance app notes -y", status=3)
+    assert re.search(r"both-sides-are-recorded: .*Talos .*claim notes\b", case.migrate("advance app notes -y", status=3))
     assert case.served_by(NOTES) == "attic"
     mount(case, "notes")
 

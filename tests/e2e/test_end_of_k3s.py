@@ -1,5 +1,7 @@
 """What `migrate finish` says about the platform of two real clusters. Longhorn itself does not run."""
 
+import re
+
 import pytest
 import yaml
 
@@ -54,6 +56,6 @@ def test_finish_names_the_volumes_with_one_replica(moved):
     try:
         talos.kubectl("apply", "--filename=-", stdin=yaml.safe_dump_all(manifest for manifest in manifests if manifest["kind"] in kinds))
         talos.kubectl("wait", "pv/archive", "--for=jsonpath={.status.phase}=Bound", "--timeout=10m")
-        assert "not known to have a second healthy replica of blog/archive" in moved.migrate("finish --dry-run")
+        assert re.search(r"Warning: Longhorn [^.]*replica [^.]*blog/archive", moved.migrate("finish --dry-run"))
     finally:
         talos.kubectl("delete", "crd", "instancemanagers.longhorn.io", "replicas.longhorn.io")

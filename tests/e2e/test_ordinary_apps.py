@@ -20,7 +20,7 @@ def refusal(case, app):
     output = case.migrate(f"advance app {app} --to protected -y", status=3)
     assert case.downtimes() == []
     assert "pm-placeholder" not in case.target.kubectl("get", "pods", "--all-namespaces")
-    return output.partition("✖ PKM-")[2].replace(" \\ ", " ")
+    return output.partition("✖ PKM-")[2]
 
 
 def move(case, app):
@@ -39,7 +39,7 @@ def automatic_rollback(case, app):
     """What `migrate` says when it has rolled the move back."""
     output = case.migrate(f"advance app {app} --to protected -y", status=6)
     assert case.served_by(f"http://{app}.home.arpa/") == "attic"
-    return output.partition("✖ PKM-")[2].replace(" \\ ", " ")
+    return output.partition("✖ PKM-")[2]
 
 
 def offer(cluster, resource, amount):

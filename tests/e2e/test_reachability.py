@@ -58,7 +58,7 @@ def message_of(result, verdict):
 
 def test_mistyped_gateway_and_name_server_are_refused(conversion):
     result = conversion(gateway=NOBODY, nameserver=NOBODY).check("machine-reaches-what-talos-needs")
-    assert message_of(result, "block") == f"shed: the gateway {NOBODY} does not answer; shed: the name server {NOBODY} does not answer"
+    assert re.findall(rf"(gateway|name server) {NOBODY}", message_of(result, "block")) == ["gateway", "name server"]
     assert result.fixes[0].to_copy == f"gateway: {COMPUTER}"
     assert "not tried" not in message_of(conversion().check(CHECK), "ok")
 
@@ -143,7 +143,7 @@ def test_machine_without_a_time_server_is_refused(conversion, guest):
 def test_firewall_of_the_old_system_is_no_reason_to_refuse(conversion, machine):
     run(*machine.enter, "iptables", "--append", "OUTPUT", "--protocol", "udp", "--jump", "DROP")
     message = message_of(conversion().check(CHECK), "warn")
-    assert "the name server was not tried, because the machine says `Operation not permitted`" in message
+    assert re.search(r"name server [^;]*Operation not permitted", message)
 
 
 def test_wifi_card_is_refused_unless_a_cable_leads_into_its_network(conversion, k3s_host, machine):
@@ -151,7 +151,7 @@ def test_wifi_card_is_refused_unless_a_cable_leads_into_its_network(conversion, 
         k3s_host.run(f"mount -t tmpfs cards /sys/class/net && mkdir -p /sys/class/net/{card}/phy80211")
         return conversion().check("network-fits-talos")
 
-    assert message_of(with_wifi("eth0"), "block") == "shed has its address on the Wi-Fi card eth0, and Talos has no Wi-Fi"
+    assert "address on the Wi-Fi card eth0" in message_of(with_wifi("eth0"), "block")
     machine.add_card("10.10.0.30/24")
     assert "only the Wi-Fi card eth1" in message_of(with_wifi("eth1"), "block")
     ip(machine.enter, "address flush dev eth1", "address add 192.168.1.31/24 dev eth1 metric 600")

@@ -69,7 +69,7 @@ def test_slow_app_moves_and_returns(hard_starts):
 def test_scaled_app_moves_and_returns(hard_starts):
     case, stop = hard_starts, "-n jobs scale deployment jobs --replicas=0"
     pause = "-n jobs annotate scaledobject.keda.sh jobs --overwrite autoscaling.keda.sh/paused=true autoscaling.keda.sh/paused-replicas-"
-    assert pause in case.migrate("advance app jobs -y", status=3).replace(" \\ ", " ")
+    assert pause in case.migrate("advance app jobs -y", status=3)
     case.source.kubectl(*pause.split())
     assert "stays paused" in case.migrate("advance app jobs --to protected -y")
     assert case.served_by("http://jobs.home.arpa/") == "cellar"
@@ -78,7 +78,7 @@ def test_scaled_app_moves_and_returns(hard_starts):
         case.migrate("rollback app jobs -y")
     assert case.served_by("http://jobs.home.arpa/") == "attic"
     assert case.blocking_checks("app jobs") == ["scalers-are-paused"]
-    assert stop in case.migrate("advance app jobs -y", status=3).replace(" \\ ", " ")
+    assert stop in case.migrate("advance app jobs -y", status=3)
     case.target.kubectl(*stop.split())
     case.migrate("preflight app jobs")
     assert case.faults() == []

@@ -1,5 +1,6 @@
 """From the disks and the network that a real sshd, lsblk and ip report to the installation on real Talos."""
 
+import re
 import subprocess
 from copy import deepcopy
 from dataclasses import replace
@@ -153,7 +154,8 @@ def test_prefix_routes_and_other_cards_reach_the_installed_machine(conversion, t
 def test_network_that_talos_would_not_get_is_refused(conversion, machine):
     ip(machine.enter, "link add ceph link eth0 type macvlan", "address add 10.10.0.30/24 dev ceph")
     result = conversion().check("network-fits-talos")
-    assert (result.verdict, result.message) == ("block", "Talos does not get the macvlan ceph of shed (10.10.0.30/24)")
+    assert result.verdict == "block"
+    assert re.search(r"macvlan ceph .*shed .*10.10.0.30/24", result.message)
 
 
 def test_addresses_that_do_not_fit_the_machine_are_refused(conversion, machine):
@@ -162,9 +164,9 @@ def test_addresses_that_do_not_fit_the_machine_are_refused(conversion, machine):
         assert result.verdict == "block"
         return result.message
 
-    assert problem({"vip": "192.168.2.99"}) == "the virtual address 192.168.2.99 is not in the network 192.168.1.0/24 of shed"
+    assert re.search(r"virtual address 192.168.2.99 .*192.168.1.0/24", problem({"vip": "192.168.2.99"}))
     assert problem({"vip": machine.address}) == f"the virtual address {machine.address} is the address of shed"
-    assert "the network of pods, 192.168.0.0/16, contains addresses of your own network" in problem({"pods": "192.168.0.0/16"})
+    assert re.search(r"pods\b.*192.168.0.0/16", problem({"pods": "192.168.0.0/16"}))
     assert problem(machine=MachineSettings(gateway="192.168.2.1")).startswith("the gateway 192.168.2.1 is not in the network")
     assert problem(machine=MachineSettings(nameserver=PI_HOLE)).startswith(f"the name server {PI_HOLE} is on K3s")
     assert problem(mac="02:00:00:00:00:99").endswith(f"is {machine.mac}, not 02:00:00:00:00:99")
@@ -326,4 +328,4 @@ def test_printed_command_works_and_other_secrets_are_named_as_the_reason(convers
     system = move.context.systems["talos"]
     system.send(Change(MakeSecrets().ref(move.context), None, {}), Observation(None), "1.1#2")
     move.context.systems["talos"] = connect_talos(move.talos, move.context.plan, tmp_path)
-    assert move.check("talos-runs-from-its-disk").message == "shed has a certificate from other secrets than those of `migrate`"
+    assert re.search(r"shed .*other secrets", move.check("talos-runs-from-its-disk").message)

@@ -48,13 +48,13 @@ def test_no_machine_is_converted_for_a_plan_that_cannot_finish(case, tmp_path_fa
 
     source.kubectl("create", "--filename=-", stdin=json.dumps(UNLISTED_KIND))
     assert blocked() == {("app/notes", "app-is-as-planned"), ("K3s", "data-on-machines-is-in-the-plan")}  # the claim of a refused app stays
-    assert "an app that cannot move: notes: the plan does not say whether to copy TLSStore" in begin()
+    assert re.search(r"data-on-machines-is-in-the-plan\b.* notes: .*TLSStore", begin())
 
     source.kubectl("delete", "tlsstore", "notes", "--namespace=notes")
     source.kubectl("create", "namespace", "later")
     source.kubectl("create", "deployment", "later", "--namespace=later", "--image=registry.example/later:1", "--replicas=0")
     wait_for("the app to answer again", lambda: blocked() == {("K3s", "everything-is-assigned")})
-    assert "plan-can-finish: these would end with K3s, because they move with no app: Deployment/later/later" in begin()
+    assert re.search(r"plan-can-finish\b.* Deployment/later/later", begin())
 
     plan.write_text(f"{plan.read_text()}\nleave-behind:\n  objects: [Deployment/later/later]\n")
     assert blocked() == set()

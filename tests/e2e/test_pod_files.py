@@ -12,6 +12,7 @@ import yaml
 
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
+from tests.e2e.shared_home import NOT_CALLED, start_users_of
 from tests.e2e.site import hardware
 from tests.e2e.site.network import COMPUTER
 from tests.e2e.site.waiting import wait_for
@@ -55,60 +56,6 @@ def result_of(case, app):
     return next(result for result in case.json(f"preflight app {app}")["checks"] if result["check"] == CHECK)
 
 
-def test_records_in_an_empty_dir_stop_a_move_and_a_rollback(case):
-    case.deploy("data-in-empty-dir.yaml")
-    case.init()
-    assert re.search(r"pantry/pantry:/data \(emptyDir, [\d,]+ bytes\)", case.migrate("advance app pantry --to protected -y", status=BLOCKED))
-    on_k3s, error = records(case.source), refusal(case, "advance app pantry -y --confirm home")
-    assert save(case, error)["./ids"].startswith(on_k3s)
-    leave_behind(case, error)
-    case.migrate("advance app pantry --to prepared -y")
-
-    case.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
-    leave_behind(case, refusal(case, "advance app pantry --to protected -y"))
-    assert "The plan leaves behind: pantry/pantry:/data" in case.migrate("advance app pantry --to protected", answer=lambda _: "y")
-
-    case.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
-    on_talos, error = wait_for("records on Talos", lambda: records(case.target)), refusal(case, "rollback app pantry -y")
-    assert case.served_by(PANTRY) == "cellar"
-    assert save(case, error)["./ids"].startswith(on_talos)
-    leave_behind(case, error)
-    case.migrate("rollback app pantry -y")
-    assert case.served_by(PANTRY) == "attic"
-
-
-def test_folder_that_is_named_after_the_pod_moves_with_the_printed_hostname(case):
-    command = "[bash, -ec, 'mkdir -p /data/of/$HOSTNAME; SQLITE=/data/of/$HOSTNAME/notes.db exec /app/web.py']"
-    manifest = (CASES / "notes.yaml").read_text().replace("        env:", f"        command: {command}\n        env:")
-    case.source.kubectl("apply", "--filename=-", stdin=manifest)
-    case.start_users()
-    case.init()
-    hostname = re.search(r"`hostname: (\S+)`", refusal(case, "advance app notes -y")["fix"][0])[1]
-
-    restarted = time.time()
-    case.source.patch("/apis/apps/v1/namespaces/notes/deployments/notes", {"spec": {"template": {"spec": {"hostname": hostname}}}})
-    case.source.kubectl("rollout", "status", "--namespace=notes", "deployment/notes")
-    case.judge.wait_until_served({"notes"})
-    case.excused_outages.append((restarted, time.time()))
-    case.migrate("advance app notes --to protected -y")
-
-    assert case.faults() == []
-
-
-def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(case):
-    case.deploy("database-beside-its-claim.yaml")
-    case.init()
-    output = case.migrate("advance app recipes --to protected -y", status=BLOCKED)
-    assert "the data folder of the database recipes/recipes-db:/var/lib/postgresql/data" in output
-    error = refusal(case, "advance app recipes -y")
-    assert re.search(r"COPY public.ids .*\n\w", save(case, error)["dump"])
-    assert case.faults() == []
-
-    leave_behind(case, error)
-    case.migrate("advance app recipes --to protected -y")
-    assert case.served_by(RECIPES) == "cellar"
-
-
 def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
     """Each Pod has a data folder of its own in the claim. It is named after the UID, because a check finds one with the name of the Pod."""
     manifests = [*yaml.safe_load_all((CASES / "database-beside-its-claim.yaml").read_text())]
@@ -127,29 +74,6 @@ def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
     assert "the data on the source is not complete" in ending
     assert "No action is needed" not in ending
     assert next(case.home.rglob("*-recipes-db-postgres.sql")).name in ending.replace(" ", "")
-
-
-def test_data_is_found_at_each_place_and_nothing_else_is(case):
-    case.source.kubectl("apply", f"--filename={CASES / 'pod-files.yaml'}")
-    case.source.wait_for_workloads("tidy", "hoard")
-    case.init()
-    assert result_of(case, "tidy")["verdict"] == "ok"
-
-    error = refusal(case, "advance app hoard -y")
-    assert dict(re.findall(r"hoard/hoard:(.*?) \((.*?),", error["what"])) == {
-        "/app/my notes": "container's own files",
-        "/home/node/.flows": "container's own files",
-        "/var/www/config": "container's own files",
-        "/srv/data": "volume of the image",
-        "/loki": "emptyDir",
-        "/var/lib/mysql": "container's own files",
-    }
-    saved = save(case, error)
-    assert "-- Dump completed" in saved.pop("dump")
-    assert (saved.pop("./config"), saved.pop("./config.php")) == ("key\n", "salt\n")
-    assert saved == {"./notes.sqlite": "own\n", "./records": "covered\n", "./example.db": "of the image\n", "./chunk": "chunk\n"}
-    leave_behind(case, error)
-    assert "container no-shell of hoard/hoard (its image has no shell)" in case.migrate("preflight app hoard", status=None)
 
 
 def test_role_of_an_earlier_release_moves_an_app_and_names_what_is_not_measured(case):
@@ -212,3 +136,88 @@ def test_records_in_an_empty_dir_stop_the_downtime_of_all_apps(start_home):
     home.edit("migration.yaml", {"all-at-once": {"exports": "rest:http://192.168.1.1:8000/pantry"}})
     assert f"{CHECK}: this data is in no persistent volume" in home.do("advance task begin-downtime", status=BLOCKED)
     assert home.faults() == []
+
+
+def apply_notes_with_a_folder_for_each_pod(case):
+    command = "[bash, -ec, 'mkdir -p /data/of/$HOSTNAME; SQLITE=/data/of/$HOSTNAME/notes.db exec /app/web.py']"
+    manifest = (CASES / "notes.yaml").read_text().replace("        env:", f"        command: {command}\n        env:")
+    case.source.kubectl("apply", "--filename=-", stdin=manifest)
+
+
+@pytest.fixture(scope="module")
+def home(open_case):
+    """The tests below share it, so none of them may use `case`."""
+    with open_case() as case:
+        apply_notes_with_a_folder_for_each_pod(case)
+        case.deploy("pod-files.yaml", "data-in-empty-dir.yaml", "database-beside-its-claim.yaml")
+        case.stop_users()
+        case.init(**dict.fromkeys(("notes", "pantry", "recipes"), NOT_CALLED))
+        yield case
+
+
+def test_data_is_found_at_each_place_and_nothing_else_is(home):
+    assert result_of(home, "tidy")["verdict"] == "ok"
+
+    error = refusal(home, "advance app hoard -y")
+    assert dict(re.findall(r"hoard/hoard:(.*?) \((.*?),", error["what"])) == {
+        "/app/my notes": "container's own files",
+        "/home/node/.flows": "container's own files",
+        "/var/www/config": "container's own files",
+        "/srv/data": "volume of the image",
+        "/loki": "emptyDir",
+        "/var/lib/mysql": "container's own files",
+    }
+    saved = save(home, error)
+    assert "-- Dump completed" in saved.pop("dump")
+    assert (saved.pop("./config"), saved.pop("./config.php")) == ("key\n", "salt\n")
+    assert saved == {"./notes.sqlite": "own\n", "./records": "covered\n", "./example.db": "of the image\n", "./chunk": "chunk\n"}
+    leave_behind(home, error)
+    assert "container no-shell of hoard/hoard (its image has no shell)" in home.migrate("preflight app hoard", status=None)
+
+
+def test_records_in_an_empty_dir_stop_a_move_and_a_rollback(home):
+    start_users_of(home, "pantry")
+    assert re.search(r"pantry/pantry:/data \(emptyDir, [\d,]+ bytes\)", home.migrate("advance app pantry --to protected -y", status=BLOCKED))
+    on_k3s, error = records(home.source), refusal(home, "advance app pantry -y --confirm home")
+    assert save(home, error)["./ids"].startswith(on_k3s)
+    leave_behind(home, error)
+    home.migrate("advance app pantry --to prepared -y")
+
+    home.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
+    leave_behind(home, refusal(home, "advance app pantry --to protected -y"))
+    assert "The plan leaves behind: pantry/pantry:/data" in home.migrate("advance app pantry --to protected", answer=lambda _: "y")
+
+    home.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
+    on_talos, error = wait_for("records on Talos", lambda: records(home.target)), refusal(home, "rollback app pantry -y")
+    assert home.served_by(PANTRY) == "cellar"
+    assert save(home, error)["./ids"].startswith(on_talos)
+    leave_behind(home, error)
+    home.migrate("rollback app pantry -y")
+    assert home.served_by(PANTRY) == "attic"
+
+
+def test_folder_that_is_named_after_the_pod_moves_with_the_printed_hostname(home):
+    start_users_of(home, "notes")
+    hostname = re.search(r"`hostname: (\S+)`", refusal(home, "advance app notes -y")["fix"][0])[1]
+
+    restarted = time.time()
+    home.source.patch("/apis/apps/v1/namespaces/notes/deployments/notes", {"spec": {"template": {"spec": {"hostname": hostname}}}})
+    home.source.kubectl("rollout", "status", "--namespace=notes", "deployment/notes")
+    home.judge.wait_until_served({"notes"})
+    home.excused_outages.append((restarted, time.time()))
+    home.migrate("advance app notes --to protected -y")
+
+    assert home.faults() == []
+
+
+def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(home):
+    start_users_of(home, "recipes")
+    output = home.migrate("advance app recipes --to protected -y", status=BLOCKED)
+    assert "the data folder of the database recipes/recipes-db:/var/lib/postgresql/data" in output
+    error = refusal(home, "advance app recipes -y")
+    assert re.search(r"COPY public.ids .*\n\w", save(home, error)["dump"])
+    assert home.faults() == []
+
+    leave_behind(home, error)
+    home.migrate("advance app recipes --to protected -y")
+    assert home.served_by(RECIPES) == "cellar"

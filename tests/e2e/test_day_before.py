@@ -41,7 +41,7 @@ def repositories(home, machine, site, tmp_path):
 
 
 def refusal(home, command):
-    return home.do(command, status=3).replace(" \\ ", " ")
+    return home.do(command, status=3)
 
 
 def push_as_printed(home, printed):
@@ -95,7 +95,7 @@ def test_each_refusal_ends_with_its_remedy(home, repositories):
 
     shutil.rmtree(repositories / "meter")  # the node still has the image, and the app runs
     printed = refusal(home, "advance app meter")
-    assert re.search(r"registries-have-the-images: Talos could not pull an image of Deployment meter.* not found", printed)
+    assert re.search(r"registries-have-the-images: .*Deployment meter.* not found", printed)
     push_as_printed(home, printed.replace("REGISTRY/meter:1", "REGISTRY/meter:2"))
     k3s.kubectl("set", "image", "--namespace=meter", "deployment/meter", f"web={REGISTRY}/meter:2")
     k3s.kubectl("rollout", "status", "--namespace=meter", "deployment/meter")

@@ -1,6 +1,7 @@
 """Trials on K3s before everything moves at once, beside apps whose clients write. No Talos runs."""
 
 import json
+import re
 import shutil
 from contextlib import ExitStack
 
@@ -73,7 +74,7 @@ def assert_that_a_broken_app_stops_the_evening(home):
     shift_schema_version(home, 100)
     assert "unexpected schema version" in home.do("try app ntfy", status=3)
     refusal = decline_the_evening(home)
-    assert "The trial of app/ntfy failed, so the downtime has not begun" in refusal
+    assert re.search(r"PKM-0342 [^.]*trial of app/ntfy", refusal)
     assert "trial: accept-failure" in refusal
 
     home.edit("apps.yaml", {"apps": {"ntfy": {"trial": "accept-failure"}}})

@@ -4,12 +4,15 @@ import json
 import re
 import shlex
 import subprocess
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler
 
 import pytest
 
 from tests.e2e.case import CASES
+from tests.e2e.judge import announced_downtimes
 from tests.e2e.judge.users import ask
+from tests.e2e.shared_home import NOT_CALLED, start_users_of
 from tests.e2e.site import cilium
 from tests.e2e.site.waiting import wait_for
 
@@ -111,8 +114,8 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     assert case.faults() == []
 
 
-@pytest.fixture
-def outside_server(site):
+@contextmanager
+def server_in_the_network(site):
     """The paths that a server in the home network was asked for."""
     paths = set()
 
@@ -121,9 +124,17 @@ def outside_server(site):
             paths.add(self.path)
 
     server = site.serve(8099, Handler)
-    yield paths
-    server.shutdown()
-    server.server_close()
+    try:
+        yield paths
+    finally:
+        server.shutdown()
+        server.server_close()
+
+
+@pytest.fixture
+def outside_server(site):
+    with server_in_the_network(site) as paths:
+        yield paths
 
 
 @with_policies
@@ -196,52 +207,61 @@ def test_move_tries_an_app_that_calls_others_with_the_printed_roles_and_after_ki
     assert case.faults() == []
 
 
+def deploy_like_notes(case, app, container, *replacements):
+    """`container`: one more line for its container."""
+    deploy_changed(case, "notes.yaml", *replacements, ("notes", app), ("        env:", f"        {container}\n        env:"))
+
+
+def starting_only_if(condition):
+    script = f"{condition} && exec /app/web.py"
+    return f"command: [bash, -c, {json.dumps(script)}]"
+
+
+@pytest.fixture(scope="module")
+def home(open_case, site):
+    """The tests below share it, so none of them may use `case`."""
+    with server_in_the_network(site), open_case() as case:
+        privileged = ("metadata: {name: notes}", "metadata: {name: notes, labels: {pod-security.kubernetes.io/enforce: privileged}}")
+        deploy_like_notes(case, "notes", starting_only_if("grep -qx notes /var/run/secrets/kubernetes.io/serviceaccount/namespace"))
+        deploy_like_notes(case, "feeds", starting_only_if("timeout 3 bash -c ': </dev/tcp/192.168.1.1/8099'"), privileged)
+        deploy_like_notes(case, "todo", "securityContext: {seccompProfile: {type: Unconfined}}", privileged)
+        case.deploy("peers-by-full-name.yaml")
+        case.stop_users()
+        case.init(trials=True, **dict.fromkeys(("notes", "feeds", "todo", "ring"), NOT_CALLED))
+        yield case
+
+
 @with_policies
-def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_prints(case):
-    script = "grep -qx notes /var/run/secrets/kubernetes.io/serviceaccount/namespace && exec /app/web.py"
-    deploy_changed(case, "notes.yaml", ("        env:", f"        command: [bash, -c, {json.dumps(script)}]\n        env:"))
-    case.start_users()
-    case.init(trials=True)
+def test_pods_of_a_stateful_set_reach_each_other_by_their_full_names(home):
+    home.migrate("advance app ring -y")
 
-    refusal = case.migrate("advance app notes --to protected -y", status=3)
+    assert "tried to reach" not in home.migrate("try app ring -y")
 
-    assert case.downtimes() == []
+
+@with_policies
+def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_prints(home):
+    start_users_of(home, "notes")
+
+    refusal = home.migrate("advance app notes --to protected -y", status=3)
+
+    assert not announced_downtimes(home.json("history")).get("notes")
     file, number, setting = re.search(r"under `notes:` in (\S+):(\d+): (trial: \S+)", refusal).groups()
-    lines = (case.folder / file).read_text().splitlines(keepends=True)
+    lines = (home.folder / file).read_text().splitlines(keepends=True)
     lines.insert(int(number), f"    {setting}\n")
-    (case.folder / file).write_text("".join(lines))
-    assert "Its last trial failed, which the plan accepts" in case.migrate("advance app notes", answer=lambda _: "y")
-    assert case.served_by("http://notes.home.arpa/") == "cellar"
-    assert case.faults() == []
+    (home.folder / file).write_text("".join(lines))
+    assert "Its last trial failed, which the plan accepts" in home.migrate("advance app notes", answer=lambda _: "y")
+    assert home.served_by("http://notes.home.arpa/") == "cellar"
+    assert home.faults() == []
 
 
 @with_policies
 @pytest.mark.parametrize(
-    ("container", "sentence"),
-    [
-        ("command: [bash, -c, \"timeout 3 bash -c ': </dev/tcp/192.168.1.1/8099' && exec /app/web.py\"]", "Its last trial was inconclusive"),
-        ("securityContext: {seccompProfile: {type: Unconfined}}", "Its trial on Talos was skipped:"),
-    ],
+    ("app", "sentence"),
+    [("feeds", "Its last trial was inconclusive"), ("todo", "Its trial on Talos was skipped:")],
     ids=["needs-a-server", "is-not-admitted"],
 )
-@pytest.mark.usefixtures("outside_server")
-def test_app_moves_if_its_trial_says_nothing_about_it(case, container, sentence):
-    privileged = ("metadata: {name: notes}", "metadata: {name: notes, labels: {pod-security.kubernetes.io/enforce: privileged}}")
-    deploy_changed(case, "notes.yaml", privileged, ("        env:", f"        {container}\n        env:"))
-    case.start_users()
-    case.init(trials=True)
-
-    assert sentence in case.migrate("advance app notes --to protected", answer=lambda _: "y")
-
-    assert case.served_by("http://notes.home.arpa/") == "cellar"
-    assert case.faults() == []
-
-
-@with_policies
-def test_pods_of_a_stateful_set_reach_each_other_by_their_full_names(case):
-    case.source.kubectl("apply", f"--filename={CASES / 'peers-by-full-name.yaml'}")
-    case.source.wait_for_workloads("ring")
-    case.init()
-    case.migrate("advance app ring -y")
-
-    assert "tried to reach" not in case.migrate("try app ring -y")
+def test_app_moves_if_its_trial_says_nothing_about_it(home, app, sentence):
+    start_users_of(home, app)
+    assert sentence in home.migrate(f"advance app {app} --to protected", answer=lambda _: "y")
+    assert home.served_by(f"http://{app}.home.arpa/") == "cellar"
+    assert home.faults() == []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from pathlib import Path
 from typing import Any
@@ -121,7 +122,7 @@ def test_downtime_does_not_begin_while_a_prepared_app_could_not_stop(tmp_path: P
         operator.lab.ask("scenario", name="tls-secret-missing", app="notes")
         result = operator.run_command("advance", "task", "begin-downtime", "-y", "--confirm", "solo")
         assert result.code == 3
-        assert "these apps cannot move: notes (on K3s, since the app was prepared: Secret/notes/" in " ".join(result.err.split())
+        assert re.search(r"plan-can-finish: .*notes \(.*prepared: Secret/notes/", " ".join(result.err.split()))
 
 
 def test_no_app_stops_before_the_operator_has_agreed(tmp_path: Path) -> None:

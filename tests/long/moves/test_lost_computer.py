@@ -238,7 +238,7 @@ def test_unknown_place_of_the_data_blocks_the_app_until_the_operator_states_it(t
     team.run("advance", *NOTES, "-y")
     team.lose_computer()
     team.happen("open source")
-    assert "do not tell which side has the newest data of app/notes" in team.restore(status=7)
+    assert re.search(r"PKM-0740 .*--newest-data notes=k3s", team.restore(status=7))
     for command in (("rollback", *NOTES), ("advance", *NOTES), ("rollback", "all"), ("advance",)):
         assert "migrate state restore" in team.run(*command, "-y", status=7)
     team.run("advance", "app", "blog")

@@ -1,5 +1,6 @@
 """Steps of a conversion that were done, and then did not hold. The operator only mends the named cause, and types the printed commands."""
 
+import re
 import shutil
 from contextlib import contextmanager
 from dataclasses import replace
@@ -223,7 +224,8 @@ def test_disk_is_not_erased_after_the_exports_of_volumes_were_lost(operator_of):
     with operator_of("evening") as operator:
         operator.meets("lose_volumes")
         refusal = operator.advance()
-        assert "no longer contains the last export of notes/notes and photos/photos" in refusal.out
+        assert refusal.error["check"] == "everything-is-exported"
+        assert re.search(r"last export .*notes/notes .*photos/photos", refusal.out)
         assert operator.disk() == "kept"
         assert refusal.error["fix"][-1].endswith(": migrate rollback all")
         assert operator.migrate("rollback", "all").code == 0

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import sqlite3
 from contextlib import ExitStack, closing
@@ -234,7 +235,7 @@ def test_service_that_a_neighbour_calls_stays_until_both_have_returned(start, fi
 def test_quota_of_an_old_k3s_is_used_only_where_it_blocks_no_neighbour(start):
     operator = start("hall", version="v1.29.9+k3s1")
     refusal = operator.migrate("advance app films", code=3)
-    assert "K3s is older than 1.30, so a quota has to block Pod starts, and it would also block Deployment hall/music" in refusal
+    assert re.search(r"fence-blocks-only-its-app: .*1\.30.*Deployment hall/music", refusal)
 
     operator.migrate("advance app wiki --to protected")
     world = operator.world()

@@ -30,8 +30,10 @@ EDITION_2 = 2
 EDITION_3 = 3
 #: The edition that notices a dead app behind a login through the tunnel of K3s.
 EDITION_4 = 4
+#: The edition that checks the trusted proxies before an evening.
+EDITION_5 = 5
 #: What `migrate init` writes.
-NEWEST_EDITION = EDITION_4
+NEWEST_EDITION = EDITION_5
 
 
 class Loss(NamedTuple):

@@ -14,7 +14,8 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Node, Plan, value_at
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.model.losses import EDITION_5
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.talos_settings import DEFAULT_NETWORKS
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, visible
@@ -90,7 +91,9 @@ def app_trusts_the_new_proxies(context: Context) -> CheckResult:
             unread += [name] if result.code else []
     if places:
         what = f"the trusted proxies in {listed(places)} include the Pod network of K3s ({pod_network(of_k3s)}), and not that of Talos"
-        return block(what, dict.fromkeys(remedies), cluster="both")
+        # Some apps serve a proxy that they do not trust, so the evening of an earlier plan need not fail.
+        blocks = context.plan.all_at_once is None or context.plan.is_blocked_by(EDITION_5)
+        return (block if blocks else warn)(what, dict.fromkeys(remedies), cluster="both")
     return ok(f"found no list of proxies that lacks Talos{f'; {listed(unread)} could not be searched' if unread else ''}", cluster="both")
 
 

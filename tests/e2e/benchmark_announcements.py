@@ -55,7 +55,6 @@ def share_that_fits(title, downtimes, apps):
     return fitting / apps
 
 
-@pytest.mark.real_apps
 @pytest.mark.filterwarnings("ignore:unclosed <socket.socket:ResourceWarning:paho.mqtt.client")
 @pytest.mark.timeout(3 * 3600)
 def test_downtimes_are_as_announced(case):

@@ -22,7 +22,6 @@ RUN_ENDS = pytest.StashKey()
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "stages(*names): the test runs only at these stages of its file's journey")
-    config.addinivalue_line("markers", "real_apps: the test runs images of apps/ that a sample does not install")
 
 
 def _is_at_its_stage(item):

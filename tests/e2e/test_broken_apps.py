@@ -8,7 +8,7 @@ import pytest
 from tests.e2e.apps.home import Home
 from tests.e2e.site import cilium
 
-pytestmark = [pytest.mark.real_apps, pytest.mark.skipif(cilium.NETWORK == "kube-proxy", reason="nothing enforces NetworkPolicies")]
+pytestmark = pytest.mark.skipif(cilium.NETWORK == "kube-proxy", reason="nothing enforces NetworkPolicies")
 
 #: What each app logs when it gives up. Prometheus also needs the API server, which must not excuse it.
 COMPLAINTS = {"prometheus": "Error loading config", "mosquitto": "Unknown configuration variable", "ntfy": "unexpected schema version"}

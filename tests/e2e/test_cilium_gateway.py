@@ -22,8 +22,6 @@ from tests.servers.conformance.cluster import Cluster, Supervisor
 from tests.servers.conformance.test_install_tasks import NODES, Owner
 from tests.support.manifests import manifest, service
 
-pytestmark = pytest.mark.real_apps  # for no sample
-
 ENVIRONMENT = dict(os.environ)  # read at import, because a test has its own home and cache
 CASES = programs.REPOSITORY / "tests" / "homes" / "cases"
 SETTINGS = {"enable-gateway-api-alpn": "true", "gateway-api-xff-num-trusted-hops": "1", "gateway-api-service-externaltrafficpolicy": "Local"}

@@ -17,8 +17,6 @@ from tests.e2e.site.policies import Enforcer
 from tests.e2e.site.waiting import wait_for
 from tests.e2e.test_broken_apps import shift_schema_version
 
-pytestmark = pytest.mark.real_apps
-
 REST_SERVER = f"{COMPUTER}:8000"
 
 

@@ -17,7 +17,7 @@ from tests.e2e.site.talos_root import VERSION
 from tests.e2e.site.waiting import wait_for
 
 # paho does not close the socket of a WebSocket that the ingress refuses, as it does in the downtime.
-pytestmark = [pytest.mark.real_apps, pytest.mark.filterwarnings("ignore:unclosed <socket.socket:ResourceWarning")]
+pytestmark = pytest.mark.filterwarnings("ignore:unclosed <socket.socket:ResourceWarning")
 
 #: A name server that only forwards to the DNS server of the home, as many routers do.
 FORWARDER = "192.168.1.2"

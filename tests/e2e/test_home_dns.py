@@ -133,7 +133,6 @@ def refuse_a_name_for_the_api_server(case):
     file.write_text(yaml.safe_dump(configuration))
 
 
-@pytest.mark.real_apps
 def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
     services = ("dnsmasq/dns-tcp", "dnsmasq/dns-udp")
     case.source.kubectl("apply", f"--filename={CASES / 'apps' / 'dnsmasq.yaml'}")

@@ -15,8 +15,6 @@ from tests.e2e.site.platforms import addresses_of
 from tests.e2e.site.waiting import wait_for
 from tests.support.one_machine import home_with, ingress_at
 
-pytestmark = pytest.mark.real_apps
-
 
 @pytest.fixture
 def start_talos(machine, tmp_path, monkeypatch, request):

@@ -13,7 +13,6 @@ from tests.e2e.case import CASES
 from tests.e2e.site.waiting import Repeated, wait_for
 from tests.e2e.test_pod_files import BLOCKED, refusal, result_of
 
-pytestmark = pytest.mark.real_apps
 JOBS = 30381
 BASKET = 30382
 

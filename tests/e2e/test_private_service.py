@@ -3,12 +3,8 @@
 import json
 import re
 
-import pytest
-
 from tests.e2e.site.waiting import Repeated
 from tests.support.manifests import service
-
-pytestmark = pytest.mark.real_apps  # for no sample
 
 PATH = "/api/v1/namespaces/beacon/services/private"
 PORTS = [{"port": 81, "targetPort": 8080}]

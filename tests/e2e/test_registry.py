@@ -142,7 +142,6 @@ def test_rollback_starts_the_newer_build_that_the_owner_has_pulled_on_talos(case
     assert digests(case.source) == [newer]
 
 
-@pytest.mark.real_apps
 def test_dns_server_of_the_nodes_moves_and_returns(case):
     """The nodes ask at the address of K3s, so the registry has no name from each stop until the next start."""
     case.source.kubectl("apply", f"--filename={CASES / 'dns-pulls-through-itself.yaml'}")

@@ -1,13 +1,10 @@
 """Mosquitto answers no plain GET, and is asked with the handshake of a WebSocket."""
 
-import pytest
-
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import ask
 from tests.e2e.site.waiting import wait_for
 
 
-@pytest.mark.real_apps
 def test_route_for_websockets_alone_is_tried_moved_guarded_and_rolled_back(case):
     case.source.kubectl("apply", f"--filename={CASES / 'websocket-only-route.yaml'}")
     case.source.wait_for_workloads("mosquitto")

@@ -10,21 +10,28 @@ import argparse
 import subprocess
 import sys
 import tempfile
-from dataclasses import dataclass
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from portkey_migrate.commands.cli import paths
-from portkey_migrate.commands.rehearsal import sampling
-from portkey_migrate.commands.rehearsal.rehearse import rehearse
+from portkey_migrate.commands.rehearsal import run, sampling, whole_plan
+from portkey_migrate.commands.rehearsal.crash_points import Checkpoint
+from portkey_migrate.commands.rehearsal.rehearse import example_world, plan_for_world, rehearse
+from portkey_migrate.commands.rehearsal.repeated_advance import advance_phases
 from portkey_migrate.commands.rehearsal.sampling import Sample
 from portkey_migrate.commands.rehearsal.whole_plan import ALL, FEW_APPS
 from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import registry
 from tests.long.suite import Outcome, exit_status, outcomes
 
 SEEDS = range(1, 21)
 SEEDS_OF_A_RUN = 5
+#: For `--rollback-at`: the plan runs once, and a copy of the lab is rolled back after each phase.
+EACH_PHASE = "each"
 MACHINE, NEW_MACHINE = "node/metal2", "node/metal3"
 #: Which machine meets a scenario. All others: `MACHINE`, which is converted first and creates the new cluster.
 SUBJECTS = {
@@ -74,11 +81,11 @@ def seeds() -> list[int]:
 def trials(sample: Sample) -> list[Trial]:
     """All rehearsals, the longest first."""
     plan = load_plan(paths.home(None))
-    back = [Trial(ALL, "rollback_at", phase.name) for phase in plan.phases]
+    back = Trial(ALL, "rollback_at", EACH_PHASE)
     kills = [Trial(f"node/{name}", "kill", "all", sample=sample) for name in plan.nodes]
     problems = [Trial(SUBJECTS.get(name, MACHINE), "scenario", name) for name in node_scenarios()]
     if sample.is_complete:
-        return [*(Trial(ALL, seed=seed) for seed in seeds()), *back, *kills, *problems]
+        return [back, *(Trial(ALL, seed=seed) for seed in seeds()), *kills, *problems]
     # The first machines of the plan are reached within seconds.
     early = [trial for trial in kills if trial.subject in (MACHINE, NEW_MACHINE)]
     quick = [trial for trial in problems if trial.subject in (MACHINE, NEW_MACHINE)]
@@ -108,8 +115,34 @@ def scenario_errors(name: str, document: dict[str, Any]) -> tuple[str, ...]:
 def run_trial(trial: Trial) -> Outcome:
     options: dict[str, Any] = {trial.option: trial.value} if trial.option else {}
     with tempfile.TemporaryDirectory(prefix="pm-migration-") as folder:
+        if options == {"rollback_at": EACH_PHASE}:
+            phases = list(_roll_back_after_each_phase(trial, Path(folder)))
+            errors = tuple(f"{error}; again: {phase.command}" for phase in phases for error in phase.errors)
+            return Outcome("\n  ".join(phase.line for phase in phases), errors)
         options |= {"seed": trial.seed, "sample": trial.sample, "world": trial.world}
         document = rehearse(trial.subject, home=paths.home(None), folder=Path(folder), **options)
+    return _outcome(trial, document)
+
+
+def _roll_back_after_each_phase(trial: Trial, folder: Path) -> Iterator[Outcome]:
+    request = run.RehearsalRequest(ALL, trial.seed, trial.world or example_world(ALL), rollback_at=EACH_PHASE)
+    home, _ = plan_for_world(request, worlds.facts(request.world), paths.home(None), folder)
+    with run.start_rehearsal(request, home, folder / "state", folder) as forward:
+        forward.lab.ask("advance", seconds=run.WARM_UP_SECONDS)
+        forward.lab.ask("save", path=str(folder / "before"), state=False)
+        for phase in forward.plan.phases:
+            start = time.perf_counter()
+            case = replace(trial, value=phase.name)
+            if not advance_phases(forward, until=phase.name):
+                outcome = _outcome(case, whole_plan.result_document(forward, start))
+                yield replace(outcome, errors=(f"the phase {phase.name} was not closed", *outcome.errors))
+                return
+            with Checkpoint(forward, folder / phase.name / "copy").resumed(folder / phase.name) as back:
+                back.record_refusal(back.run_command("rollback", ALL))
+                yield _outcome(case, whole_plan.result_document(back, start))
+
+
+def _outcome(trial: Trial, document: dict[str, Any]) -> Outcome:
     if trial.option == "scenario":
         errors = scenario_errors(trial.value, document)
     else:

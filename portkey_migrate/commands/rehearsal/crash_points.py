@@ -2,12 +2,13 @@
 
 To save time, most kills are simulated: a new lab starts from the copy that was taken at a crash point, and the command runs again there.
 Its result is compared with the uninterrupted run at the end of the same transition. Some crash points also get a real SIGKILL and a run to the
-end.
+end. That run starts from a checkpoint before the subject's move, or before its rollback.
 """
 
 from __future__ import annotations
 
 import random
+import shutil
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -69,6 +70,35 @@ class Point:
         return f"{self.n}" if direction == "forward" else f"{direction}-{self.n}"
 
 
+class Checkpoint:
+    """A rehearsal between two commands. Several runs can go on from it, without repeating the commands before it."""
+
+    def __init__(self, rehearsal: RunningRehearsal, copy: Path) -> None:
+        rehearsal.lab.ask("save", path=str(copy))
+        self.points = len(rehearsal.lab.ask("points"))  # a new lab counts its crash points from 1 again
+        self._copy = copy
+        self._rehearsal = replace(rehearsal, commands=[*rehearsal.commands], followed=[*rehearsal.followed], dead_ends=[*rehearsal.dead_ends])
+        self._lab_folder = Path(rehearsal.lab.path).parent
+        # Those of a new lab would also name a cluster that `migrate` has created, and has to find by itself.
+        self._settings = {name: (self._lab_folder / name).read_text() for name in ("kubeconfig", "settings.yaml")}
+        self._has_rollback_reference = (rehearsal.scratch / "before").exists()
+
+    @contextmanager
+    def resumed(self, folder: Path) -> Iterator[RunningRehearsal]:
+        """The rehearsal in a new lab. Its verdict includes the commands before the checkpoint."""
+        earlier = self._rehearsal
+        with continued(self._copy, earlier.request, earlier.home, folder) as rehearsal:
+            lab_folder = Path(rehearsal.lab.path).parent
+            for name, text in self._settings.items():
+                (lab_folder / name).write_text(text.replace(str(self._lab_folder), str(lab_folder)))
+            if self._has_rollback_reference:
+                shutil.copytree(earlier.scratch / "before", folder / "before", dirs_exist_ok=True)
+            rehearsal.commands += earlier.commands
+            rehearsal.followed += earlier.followed
+            rehearsal.dead_ends += earlier.dead_ends
+            yield rehearsal
+
+
 @dataclass
 class RecordedRun:
     """One recorded run with its crash points."""
@@ -80,6 +110,7 @@ class RecordedRun:
     reached_states: dict[int, str]
     begun_by: dict[int, int]  # transition → the command that began it
     final: Path  # the copy from the end of the run
+    checkpoints: dict[str, Checkpoint]  # direction → where it begins
 
 
 def rehearse(request: RehearsalRequest, kill: str, home: Path, scratch: Path, sample: Sample = EVERYTHING) -> dict[str, Any]:
@@ -109,7 +140,7 @@ def kill_all(request: RehearsalRequest, home: Path, scratch: Path, tally: Tally,
                 tally.recovered += 1
         killed_points = points_to_kill(recorded_run, request.seed, KILLS_BY_METHOD.get(str(document["apps"][0]["method"]), 8))
         for point in sample.choose(killed_points, SAMPLED_KILLS, f"deaths {direction}"):
-            error = kill_and_repeat(recorded_run, point, home, scratch / direction, tally)
+            error = kill_and_repeat(recorded_run, point, scratch / direction, tally)
             if error:
                 tally.add_failure(f"{point.name(direction)} ({point.what}) by SIGKILL", error, repeat_command(request, point.name(direction)))
     return first_document
@@ -147,10 +178,15 @@ def record(direction: str, request: RehearsalRequest, home: Path, scratch: Path)
             commands.extend([(argv, len(rehearsal.commands))] * (len(rehearsal.lab.ask("points")) - first))
             return result
 
+        def begin(part: str) -> None:
+            checkpoints[part] = Checkpoint(rehearsal, scratch / "checkpoints" / part)
+            rehearsal.lab.ask("record", dir=str(copies))
+
+        checkpoints: dict[str, Checkpoint] = {}
         commands: list[tuple[tuple[str, ...], int]] = []
         rehearsal.run_command = run_and_count  # type: ignore[method-assign] # counts the crash points of each command
-        rehearsal.before_subject = lambda: rehearsal.lab.ask("record", dir=str(copies)) if direction == "forward" else None
-        rehearsal.before_rollback = lambda: rehearsal.lab.ask("record", dir=str(copies))
+        rehearsal.before_subject = lambda: begin("forward") if direction == "forward" else None
+        rehearsal.before_rollback = lambda: begin("back")
         run.run_commands(rehearsal)
         rehearsal.lab.ask("record", dir="")
         document = run.result_document(rehearsal, start)
@@ -170,7 +206,7 @@ def record(direction: str, request: RehearsalRequest, home: Path, scratch: Path)
                 ends.setdefault(move.id, point.copy)
     points = [point for point in points if point.command in begun_by.values()]  # a command can be refused before a transition begins
     reached_states = {move.id: move.reaches for move in ReadOnlyJournal(scratch / "state").transitions(request.subject) if move.id in begun_by}
-    return RecordedRun(direction, request, points, ends, reached_states, begun_by, scratch / "final"), document
+    return RecordedRun(direction, request, points, ends, reached_states, begun_by, scratch / "final", checkpoints), document
 
 
 def _transitions(copy: Path, subject: str) -> Sequence[Any]:
@@ -269,13 +305,16 @@ def points_to_kill(recorded_run: RecordedRun, seed: int, count: int) -> list[Poi
     return random.Random(f"{seed}:sample:{recorded_run.name}").sample(recorded_run.points, min(len(recorded_run.points), (count + 1) // 2))  # noqa: S311 (repeatable by its seed)
 
 
-def kill_and_repeat(recorded_run: RecordedRun, point: Point, home: Path, scratch: Path, tally: Tally) -> str:
+def kill_and_repeat(recorded_run: RecordedRun, point: Point, scratch: Path, tally: Tally) -> str:
     """Kills `migrate` with SIGKILL at this point, repeats the command, and runs to the end. Returns what is wrong."""
     start = time.perf_counter()
-    folder = scratch / "killed"
-    with run.start_rehearsal(recorded_run.request, home, folder / "state", folder) as rehearsal:
-        rehearsal.kill_at = point.n
-        run.run_commands(rehearsal)
+    checkpoint = recorded_run.checkpoints[recorded_run.name]
+    with checkpoint.resumed(scratch / "killed") as rehearsal:
+        rehearsal.kill_at = point.n - checkpoint.points
+        if recorded_run.name == "forward":
+            run.move_subject(rehearsal)
+        else:
+            run.roll_back_subject(rehearsal)
         document = run.result_document(rehearsal, start)
         if not rehearsal.killed:
             return "the run did not reach this crash point"
@@ -300,7 +339,7 @@ def kill_at_point(request: RehearsalRequest, kill: str, home: Path, scratch: Pat
     tally.points = 1
     for suffix, error in (
         ("", repeat_from_copy(recorded_run, point, home, scratch, {}, tally)),
-        (" by SIGKILL", kill_and_repeat(recorded_run, point, home, scratch, tally)),
+        (" by SIGKILL", kill_and_repeat(recorded_run, point, scratch, tally)),
     ):
         if error:
             tally.add_failure(f"{kill} ({point.what}){suffix}", error, repeat_command(request, kill))

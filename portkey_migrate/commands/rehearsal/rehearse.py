@@ -54,16 +54,7 @@ def rehearse(
     processes.import_modules()
     with folders(home, request, folder) as (state, scratch):
         facts = worlds.facts(world)
-        plan = load_plan(home)
-        left_out = subjects.left_out(facts, plan.apps if run.moves_machines(subject) else ()) | subjects.apps_with_disks(plan)
-        if GIT_TAKES_OVER in plan.tasks and not subject.startswith("app/"):
-            left_out[f"task/{GIT_TAKES_OVER}"] = "the lab does not have your Git repository"
-        if subject in left_out:
-            raise Usage(f"{subject} is not simulated", why=left_out[subject], hint="migrate rehearse all")
-        apps = {name for name in (*facts["apps"], *facts.get("together", ())) if f"app/{name}" not in left_out}
-        _refuse_absent_apps(request, plan.apps, apps, left_out)
-        if run.moves_machines(subject) or left_out or subjects.names_other_places(plan):
-            home = subjects.write_world_plan(home, scratch / "plan", apps, left_out, rolls_back=rollback_at is not None)
+        home, left_out = plan_for_world(request, facts, home, scratch)
         if subject == whole_plan.ALL:
             if to or scenario or kill:
                 raise Usage("`rehearse all` accepts only --seed, --world, --fault and --rollback-at PHASE", hint="migrate rehearse all")
@@ -75,6 +66,22 @@ def rehearse(
         else:
             document = run.run_rehearsal(request, home, state, scratch)
         return document | subjects.differences_from_own_home(facts, left_out)
+
+
+def plan_for_world(request: RehearsalRequest, facts: Mapping[str, Any], home: Path, scratch: Path) -> tuple[Path, dict[str, str]]:
+    """The folder with the plan that the lab runs, and why subjects are left out of it."""
+    subject = request.subject
+    plan = load_plan(home)
+    left_out = subjects.left_out(facts, plan.apps if run.moves_machines(subject) else ()) | subjects.apps_with_disks(plan)
+    if GIT_TAKES_OVER in plan.tasks and not subject.startswith("app/"):
+        left_out[f"task/{GIT_TAKES_OVER}"] = "the lab does not have your Git repository"
+    if subject in left_out:
+        raise Usage(f"{subject} is not simulated", why=left_out[subject], hint="migrate rehearse all")
+    apps = {name for name in (*facts["apps"], *facts.get("together", ())) if f"app/{name}" not in left_out}
+    _refuse_absent_apps(request, plan.apps, apps, left_out)
+    if run.moves_machines(subject) or left_out or subjects.names_other_places(plan):
+        home = subjects.write_world_plan(home, scratch / "plan", apps, left_out, rolls_back=request.rollback_at is not None)
+    return home, left_out
 
 
 def _refuse_absent_apps(request: RehearsalRequest, planned: Collection[str], simulated: set[str], left_out: Mapping[str, str]) -> None:

@@ -287,13 +287,18 @@ def expected_calls(plan: Plan, subject: str) -> int:
 
 
 def run_commands(rehearsal: RunningRehearsal, *, warm_up: bool = True) -> None:
-    """Moves the subject to the requested state, and rolls it back if that was requested."""
-    request = rehearsal.request
+    """Moves what the subject needs, and then the subject."""
     if warm_up:
         rehearsal.lab.ask("advance", seconds=WARM_UP_SECONDS)
     if not rehearsal.move_prerequisites():
         return
     rehearsal.before_subject()
+    move_subject(rehearsal)
+
+
+def move_subject(rehearsal: RunningRehearsal) -> None:
+    """Moves the subject to the requested state, and rolls it back if that was requested."""
+    request = rehearsal.request
     lifecycle = subjects.lifecycle(request.subject)
     goal = request.rollback_at or request.to or lifecycle.gates[-1]
     if request.scenario is not None and not apply_scenario(rehearsal):
@@ -304,7 +309,12 @@ def run_commands(rehearsal: RunningRehearsal, *, warm_up: bool = True) -> None:
         return
     if request.rollback_at is not None:
         rehearsal.before_rollback()
-        rehearsal.roll_back(*(["--to", lifecycle.first] if request.rollback_at == lifecycle.prepared else []))
+        roll_back_subject(rehearsal)
+
+
+def roll_back_subject(rehearsal: RunningRehearsal) -> None:
+    lifecycle = subjects.lifecycle(rehearsal.request.subject)
+    rehearsal.roll_back(*(["--to", lifecycle.first] if rehearsal.request.rollback_at == lifecycle.prepared else []))
 
 
 def apply_scenario(rehearsal: RunningRehearsal) -> bool:

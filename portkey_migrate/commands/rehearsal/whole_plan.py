@@ -33,7 +33,7 @@ def rehearse(request: RehearsalRequest, home: Path, state: Path, scratch: Path) 
             rehearsal.lab.ask("save", path=str(scratch / "before"), state=False)
             if advance_phases(rehearsal, until=request.rollback_at):
                 rehearsal.record_refusal(rehearsal.run_command("rollback", ALL))
-        return _document(rehearsal, start)
+        return result_document(rehearsal, start)
 
 
 def _ends_k3s(plan: Plan) -> bool:
@@ -48,7 +48,8 @@ def _all_are_committed(rehearsal: RunningRehearsal) -> bool:
     return all(states.get(f"app/{name}") == "committed" for name in rehearsal.plan.apps)
 
 
-def _document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]:
+def result_document(rehearsal: RunningRehearsal, start: float) -> dict[str, Any]:
+    """The document of the rehearsal, with its phases and machines."""
     states = states_of(rehearsal)
     document = run.result_document(rehearsal, start)
     phases = [{"name": phase.name, "state": states.get(f"phase/{phase.name}", PENDING)} for phase in rehearsal.plan.phases]

@@ -121,7 +121,7 @@ class Commits:
                 self.seal = None
 
     def _forget_answers(self, tables: Collection[str] | None) -> None:
-        kept = () if tables is None else (question for question in self._answers if _words_of(question[0]).isdisjoint(tables))
+        kept = () if tables is None else (question for question in self._answers if words_of(question[0]).isdisjoint(tables))
         self._answers = {question: self._answers[question] for question in kept}
 
     @contextmanager
@@ -179,7 +179,7 @@ class Commits:
 
 
 @cache
-def _words_of(statement: Executable) -> frozenset[str]:
+def words_of(statement: Executable) -> frozenset[str]:
     """The words of its SQL, which include the name of every table that it reads."""
     return frozenset(re.findall(r"\w+", str(statement)))
 

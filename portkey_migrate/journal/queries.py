@@ -16,7 +16,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.journal import file, formats, statements
-from portkey_migrate.journal.commit import Question
+from portkey_migrate.journal.commit import Question, words_of
 from portkey_migrate.journal.connection import connected
 from portkey_migrate.journal.read import reading, reading_as_stored
 from portkey_migrate.journal.rows import CheckRecord, Pin, Position, R, Row, Subject, Transition, from_cells, text
@@ -202,6 +202,7 @@ def compile_queries() -> None:
         for statement in vars(statements).values():
             if isinstance(statement, Select):
                 db.execute(statement, {name: None for name in statement.compile().params if name.startswith("its_")}).all()
+                words_of(statement)
 
 
 def subject(db: Connection, id_: str) -> Subject:

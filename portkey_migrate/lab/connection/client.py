@@ -36,18 +36,25 @@ class LabConnection:
         self._sock.connect(path)
         self._unpacker = Unpacker()
         self._frames: list[Frame] = []
+        self._queued = b""
         self._last_id = 0
         self.actor = actor
         self.now = 0.0
         self.hello, _ = self.ask({"do": "hello", "session": session, "actor": actor, "pid": os.getpid(), "talos": talos})
 
     def tell(self, header: Header, body: bytes = b"") -> None:
-        self._sock.sendall(pack(header, body))
+        messages = self._queued + pack(header, body)
+        self._queued = b""
+        self._sock.sendall(messages)
+
+    def queue(self, header: Header, body: bytes) -> None:
+        """Sends this message with the next one. The lab's clock stands until this thread waits, so waking its process earlier only costs time."""
+        self._queued += pack(header, body)
 
     def ask(self, header: Header, body: bytes = b"") -> Frame:
         """Waits for the answer to this message. It skips the answer to an earlier message that Ctrl-C interrupted."""
         self._last_id += 1
-        self._sock.sendall(pack({**header, "id": self._last_id}, body))
+        self.tell({**header, "id": self._last_id}, body)
         while True:
             while not self._frames:
                 data = self._sock.recv(_CHUNK)
@@ -60,7 +67,10 @@ class LabConnection:
                 return answer, rest
 
     def close(self) -> None:
-        self._sock.close()
+        """What is queued still arrives, as from the buffer of a socket."""
+        with self._sock, contextlib.suppress(OSError):
+            if self._queued:
+                self._sock.sendall(self._queued)
 
 
 class Lab:
@@ -229,7 +239,7 @@ class LabSocket:
     def sendall(self, data: Any) -> None:
         if self._end:
             raise ConnectionResetError("the connection was reset")
-        self._lab.connection.tell({"do": "data", "chan": self._channel}, bytes(data))
+        self._lab.connection.queue({"do": "data", "chan": self._channel}, bytes(data))
 
     def recv(self, size: int) -> bytes:
         if not self._buffer:

@@ -10,11 +10,12 @@ Header = dict[str, Any]
 Frame = tuple[Header, bytes]
 
 _LENGTH = struct.Struct(">I")
+_ENCODER = json.JSONEncoder(separators=(",", ":"), default=str)
 
 
 def pack(header: Header, body: bytes = b"") -> bytes:
     """One message as bytes."""
-    header_line = json.dumps(header, separators=(",", ":"), default=str).encode()
+    header_line = _ENCODER.encode(header).encode()
     return _LENGTH.pack(len(header_line) + 1 + len(body)) + header_line + b"\n" + body
 
 
@@ -34,5 +35,5 @@ class Unpacker:
                 break
             header_line, _, body = bytes(self._buffer[_LENGTH.size : end]).partition(b"\n")
             del self._buffer[:end]
-            out.append((json.loads(header_line), body))
+            out.append((json.loads(header_line.decode()), body))
         return out

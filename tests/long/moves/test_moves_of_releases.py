@@ -4,14 +4,8 @@ import pytest
 
 from tests.releases import outcomes, reading, replay
 
-#: Each case costs seconds. These releases are not the newest of their format, so their journals at other points are only read.
-ONLY_AT = {
-    "ac31c35a": ("downtime", "downtime-of-rollback", "committed"),
-    "e57bed37": ("switchover", "caller-moved", "downtime", "protected"),
-    "92156944": ("downtime", "downtime-of-rollback", "downtime-of-ingress", "installed"),
-    "fefa409d": ("downtime", "downtime-of-rollback", "downtime-of-ingress", "installed", "protected", "in-commit"),
-    "e8ad31ab": ("in-commit", "committed", "downtime-of-rollback"),
-}
+#: Each case costs seconds. Of these releases, the journals at other points are only read.
+ONLY_AT = {"ac31c35a": ("downtime", "downtime-of-rollback", "committed"), "e57bed37": ("switchover", "caller-moved", "downtime", "protected")}
 POINTS = [point for point in replay.points() if point.release not in ONLY_AT or point.name in ONLY_AT[point.release]]
 
 pytestmark = pytest.mark.world("fork")

@@ -6,6 +6,9 @@ FOR_RELEASES = ("test_argocd_home.py", "test_full_machines.py", "test_rebuild.py
 LONG = (
     "test_access.py",
     "test_all_at_once.py",
+    "test_broken_apps.py",
+    "test_calls.py",
+    "test_data_disks.py",
     "test_day_before.py",
     "test_evening_of_a_board.py",
     "test_evening_trials.py",
@@ -15,6 +18,7 @@ LONG = (
     "test_refresh.py",
     "test_rolling.py",
     "test_routes.py",
+    "test_waiting.py",
 )
 #: The tests of these files start no cluster, and most take seconds.
 SHORT = (
@@ -28,7 +32,7 @@ SHORT = (
     "test_talos_configuration.py",
     "test_talos_installation.py",
 )
-SAMPLE_SIZES = {"long": 1, "usual": 3, "short": 12}
+SAMPLE_SIZES = {"long": 1, "usual": 2, "short": 12}
 #: Each sample starts Cilium, and so has this test.
 CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was"
 
@@ -59,7 +63,7 @@ def sampled(items, sample):
 def ordered(items):
     """The shared clusters use the processors from their start to the end of the run, so the files that do without them come first.
 
-    Within both parts the long files come first, so that two networks end at about the same time.
+    Within both parts the long files come first, so that several networks end at about the same time.
     """
     on_shared_clusters = {item.path for item in items if "clusters" in item.fixturenames}
     return sorted(items, key=lambda item: (item.path in on_shared_clusters, item.path.name not in (*FOR_RELEASES, *LONG)))

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from tests.e2e import programs
 from tests.e2e.site import cilium, platforms
 from tests.e2e.site.cluster_api import ClusterApi
+from tests.e2e.site.images import GO_SETTINGS
 from tests.e2e.site.network import run
-from tests.e2e.site.node import GO_SETTINGS, Node
+from tests.e2e.site.node import Node
 from tests.e2e.site.pod_network import PodNetwork
 from tests.e2e.site.waiting import Repeated, wait_for
 
@@ -166,11 +167,11 @@ class Cluster(ClusterApi):
         self._start_server("kube-controller-manager", "--allocate-node-cidrs", cluster_cidr=pods, **shared, **keys)
         self._start_server("kube-scheduler", **shared)
         self._own_node.start()
-        self._controllers = [Repeated(lambda: platforms.assign_load_balancers(self), 0.5)]
+        self._controllers = [Repeated(lambda: platforms.assign_load_balancers(self), 1)]
         if self.has_cilium:
             cilium.install(self)
         else:
-            self._controllers.append(Repeated(PodNetwork(self, pods).connect, 0.5))
+            self._controllers.append(Repeated(PodNetwork(self, pods).connect, 2))
         platforms.install(self, self._components)
         wait_for(f"the node {self.machine.name}", lambda: self.get("/api/v1/nodes")["items"])
         role = {"node-role.kubernetes.io/control-plane": "true" if self.distribution == K3S else ""}

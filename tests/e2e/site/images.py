@@ -21,6 +21,9 @@ from pathlib import Path
 from tests.e2e import programs
 
 FILES = Path(__file__).parent / "image_files"
+#: Servers written in Go collect their garbage less often, for a few hundred MiB. With one processor each, they wake fewer threads.
+GO_SETTINGS = {"GOGC": "300", "GOMAXPROCS": "1"}
+GO_VARIABLES = [f"{name}={value}" for name, value in GO_SETTINGS.items()]
 MEDIA_TYPE = "application/vnd.oci.image."
 DEBIAN_TOOLS = (
     "bash sh basename cat chmod chown cp cut date dd df dirname du env false find grep gzip head id ln ls mkdir mktemp mv openssl printf python3 rm "
@@ -172,7 +175,7 @@ def _kubernetes_image(name):
         layer.copy_iptables()
         for tool in ("mount", "umount"):
             layer.copy(f"/usr/bin/{tool}", to=f"usr/local/bin/{tool}")
-    return manifest([busybox(), layer.store()], ["GOGC=300"], Entrypoint=[f"/usr/local/bin/{name}"])
+    return manifest([busybox(), layer.store()], GO_VARIABLES, Entrypoint=[f"/usr/local/bin/{name}"])
 
 
 def _coredns_image(name):
@@ -236,7 +239,7 @@ def _argocd_image(name):
         layer.add(f"usr/bin/argocd-{server}", kind=tarfile.SYMTYPE, link=name)
     layer.copy("/usr/bin/redis-check-rdb", to="usr/bin/redis-server")
     layer.copy("/usr/bin/git", "/usr/lib/git-core/git-remote-http")
-    return manifest([busybox(), layer.store()], ["ARGOCD_GPG_ENABLED=false", "ARGOCD_LOG_FORMAT=text", "GOGC=300"])
+    return manifest([busybox(), layer.store()], ["ARGOCD_GPG_ENABLED=false", "ARGOCD_LOG_FORMAT=text", *GO_VARIABLES])
 
 
 def _cilium_image(_name):
@@ -253,7 +256,7 @@ def _cilium_image(_name):
         layer.add(script.name, script.read_bytes())
     for source in release.glob("bpf/**/*.[ch]"):
         layer.copy(source, to=Path("var/lib/cilium", source.relative_to(release)))
-    return manifest([debian(), layer.store()], ["GOGC=300"])
+    return manifest([debian(), layer.store()], GO_VARIABLES)
 
 
 def _image_with_volume(_name):

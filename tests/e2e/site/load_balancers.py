@@ -8,7 +8,7 @@ import yaml
 
 from tests.e2e import programs
 from tests.e2e.site import platforms, traefik
-from tests.e2e.site.node import GO_SETTINGS
+from tests.e2e.site.images import GO_SETTINGS
 from tests.e2e.site.waiting import wait_for
 
 NAMESPACE = "kube-system"

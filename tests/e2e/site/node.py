@@ -6,10 +6,9 @@ from pathlib import Path
 
 from tests.e2e import programs
 from tests.e2e.site import cilium, control_groups, registry
+from tests.e2e.site.images import GO_SETTINGS
 from tests.e2e.site.network import SYSTEM_PATH
 
-#: The servers collect their garbage less often, which saves processor time for a few hundred MiB.
-GO_SETTINGS = {"GOGC": "300"}
 CONTAINERD = """\
 version = 2
 root = "/var/lib/containerd"

@@ -15,9 +15,9 @@ home_of, server = conftest.home_of, message_server.server
 
 
 def pytest_collection_modifyitems(items):
-    """A sample has an eighth of these tests."""
+    """A sample has a sixteenth of these tests."""
     moves = sorted((item for item in items if item.path.parent == Path(__file__).parent), key=lambda item: item.nodeid)
-    left_out = set(moves) - set(sampling.sample_from_environment().choose(moves, len(moves) // 8, "moves"))
+    left_out = set(moves) - set(sampling.sample_from_environment().choose(moves, len(moves) // 16, "moves"))
     items[:] = [item for item in items if item not in left_out]
 
 

@@ -15,7 +15,7 @@ FILES = sorted(FOLDER.glob("test_*.py"))
 class Item(NamedTuple):
     path: Path
     name: str = "test_it"
-    fixturenames: tuple = ()
+    fixturenames: tuple = ("site",)
 
     @property
     def nodeid(self):

@@ -42,7 +42,9 @@ def _length(item):
         return "too long"
     if item.path.name in LONG:
         return "long"
-    return "short" if item.path.name in SHORT else "usual"
+    if item.path.name in SHORT or "site" not in item.fixturenames:
+        return "short"
+    return "usual"
 
 
 def _unit(item):

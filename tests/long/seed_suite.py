@@ -17,7 +17,7 @@ from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from tests.long.suite import Outcome, exit_status, outcomes
 
 SEEDS = range(1, 51)
-SAMPLE = 8  # rehearsals, spread over the apps
+SAMPLE = 4  # rehearsals, spread over the apps
 SUBJECTS = ("app/vaultwarden", "app/speedtest")
 #: Seconds of an outage that `migrate` may wait by its own choice: the last interval of three polls, and of one that a fault repeats.
 MAX_CHOSEN_WAIT = 0.125

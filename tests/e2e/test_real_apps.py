@@ -10,20 +10,20 @@ import pytest
 import yaml
 
 from tests.e2e.apps.home import Home, say
-from tests.e2e.apps.packages import IN_EACH_SAMPLE
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site.waiting import wait_for
 
 #: Home Assistant moves before Mosquitto, and Node-RED after it, so that calls cross in both directions.
 APPS = ("wordpress", "redis", "dnsmasq", "home-assistant", "mosquitto", "node-red", "prometheus", "syncthing", "mongodb", "ntfy")
-#: A sample ends after the rollbacks, which halves its time. Its other migrations go on to `migrate finish`.
+APPS_OF_A_SAMPLE = ("ntfy", "syncthing")
+#: A sample ends after the rollbacks, which halves its time.
 IS_SAMPLE = bool(os.environ.get("SAMPLE"))
 
 
 def chosen_apps():
     if names := os.environ.get("APPS"):
         return names.split(",")
-    return IN_EACH_SAMPLE if IS_SAMPLE else APPS
+    return APPS_OF_A_SAMPLE if IS_SAMPLE else APPS
 
 
 @pytest.fixture

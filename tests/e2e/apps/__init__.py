@@ -5,7 +5,7 @@ import sys
 
 
 def load(name):
-    """The file of an app. It is imported only when it is needed, because a sample has not installed the libraries of the clients."""
+    """The file of an app. It is imported only when it is needed, because only `tests/e2e/run` installs the libraries of the clients."""
     from tests.e2e import programs
 
     if str(programs.clients_folder()) not in sys.path:

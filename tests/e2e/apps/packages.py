@@ -31,5 +31,3 @@ PACKAGES = {
 }
 RQ = ("rq==3.1.0", "redis==8.2.1", "click==8.5.1", "croniter==8.0.1", "python-dateutil==4.0.0", "tzdata==2026.6", "async-timeout==4.0.3")
 CLIENT_LIBRARIES = (*RQ, "dnspython==2.9.2", "paho-mqtt==2.2.0", "pymongo==4.20.3", "websocket-client==1.9.2")
-#: Each of these apps is one file, and its client needs no library.
-IN_EACH_SAMPLE = ("ntfy", "syncthing")

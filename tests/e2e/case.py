@@ -179,6 +179,7 @@ class OwnClusters(Case):
 
     def _add(self, name, address, distribution, components):
         cluster = Cluster(self.site.add_machine(name, address), distribution, components)
+        self.stack.callback(self.site.forget_names_of, address)
         self.stack.callback(cluster.machine.remove)
         self.stack.callback(cluster.stop)
         return cluster

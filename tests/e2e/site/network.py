@@ -196,10 +196,18 @@ class Site:
 
     def set_addresses(self, host_names, address):
         self._names |= dict.fromkeys(host_names, address)
+        self._write_names()
+        wait_for(f"the names {host_names}", lambda: all(socket.gethostbyname(name) == address for name in host_names))
+
+    def forget_names_of(self, address):
+        """Deletes the names that point to an address, which a machine of a later test can have."""
+        self._names = {name: known_address for name, known_address in self._names.items() if known_address != address}
+        self._write_names()
+
+    def _write_names(self):
         new = self.computer.folder / "hosts.new"
         new.write_text("".join(f"{known_address} {name}\n" for name, known_address in self._names.items()))
         new.replace(self.computer.folder / "hosts")
-        wait_for(f"the names {host_names}", lambda: all(socket.gethostbyname(name) == address for name in host_names))
 
     def serve(self, port, handler, tls=None):
         """Serves HTTP on the operator's computer until the site is closed, or until `shutdown` of the returned server."""

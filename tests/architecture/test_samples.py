@@ -25,7 +25,17 @@ class Item(NamedTuple):
 def test_lists_name_only_what_exists_and_each_file_once():
     listed = [*selection.FOR_RELEASES, *selection.LONG, *selection.SHORT]
     assert sorted(listed) == [file.name for file in FILES if file.name in listed]
-    assert f"def {selection.CONFINEMENT}(" in (FOLDER / "test_cilium.py").read_text()
+    source = "".join(file.read_text() for file in FILES)
+    for name in (selection.CONFINEMENT, *selection.LONG_TESTS):
+        assert source.count(f"def {name}(") == 1, name
+
+
+def test_long_test_of_a_usual_file_takes_the_place_of_a_long_file():
+    usual = Item(FOLDER / "test_operators.py")
+    long_test = Item(FOLDER / "test_operators.py", selection.LONG_TESTS[0])
+    long_file = Item(FOLDER / "test_rolling.py")
+    samples = {tuple(selection.sampled([usual, long_test, long_file], Sample(str(seed)))) for seed in range(20)}
+    assert samples == {(usual, long_test), (usual, long_file)}
 
 
 def test_samples_reach_each_file_that_is_not_for_releases():

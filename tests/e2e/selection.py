@@ -1,7 +1,16 @@
 """Decides which tests on clusters a run has, and in which order."""
 
-#: No sample has these files, because each takes longer than a sample may, or needs the virtual machine. They run before a release.
-FOR_RELEASES = ("test_argocd_home.py", "test_full_machines.py", "test_rebuild.py", "test_starts.py", "test_talos_vm.py", "test_three_machines.py")
+#: No sample has these files, because each takes longer than a sample may, or needs the virtual machine or idle processors.
+#: They run before a release.
+FOR_RELEASES = (
+    "test_argocd_home.py",
+    "test_full_machines.py",
+    "test_rebuild.py",
+    "test_starts.py",
+    "test_talos_vm.py",
+    "test_three_machines.py",
+    "test_waiting.py",
+)
 #: A sample has one test of these files, which take a whole home or several apps through a migration.
 LONG = (
     "test_access.py",
@@ -18,7 +27,15 @@ LONG = (
     "test_refresh.py",
     "test_rolling.py",
     "test_routes.py",
-    "test_waiting.py",
+    "test_tutorial.py",
+)
+#: These tests of other files count as long too, because each takes nine minutes or more.
+LONG_TESTS = (
+    "test_cloudnative_pg_moves_and_comes_back_by_replication",
+    "test_each_refused_app_moves_after_its_remedy",
+    "test_migration_with_a_rollback_fails_no_request_and_admits_no_outsider",
+    "test_rollback_empties_k3s_only_while_talos_has_the_database",
+    "test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step",
 )
 #: The tests of these files start no cluster, and most take seconds.
 SHORT = (
@@ -40,7 +57,7 @@ CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was
 def _length(item):
     if item.path.name in FOR_RELEASES:
         return "too long"
-    if item.path.name in LONG:
+    if item.path.name in LONG or item.name in LONG_TESTS:
         return "long"
     if item.path.name in SHORT or "site" not in item.fixturenames:
         return "short"

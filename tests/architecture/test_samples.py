@@ -25,8 +25,9 @@ class Item(NamedTuple):
 def test_lists_name_only_what_exists_and_each_file_once():
     listed = [*selection.FOR_RELEASES, *selection.LONG, *selection.SHORT]
     assert sorted(listed) == [file.name for file in FILES if file.name in listed]
+    assert f"def {selection.CONFINEMENT}(" in (FOLDER / "test_cilium.py").read_text()
     source = "".join(file.read_text() for file in FILES)
-    for name in (selection.CONFINEMENT, *selection.LONG_TESTS):
+    for name in selection.LONG_TESTS:
         assert source.count(f"def {name}(") == 1, name
 
 

@@ -13,7 +13,9 @@ from tests.releases import replay
 
 #: `make test` has no time for these journals, so `make test-lab SUITE=moves` reads them.
 READ_WITH_THE_MOVES = [
-    point for point in replay.points() if point.release in ("92156944", "fefa409d", "1ea84a22") and point.name not in ("downtime", "installed")
+    point
+    for point in replay.points()
+    if point.release in ("92156944", "fefa409d", "1ea84a22", "723e3c26") and point.name not in ("downtime", "installed")
 ]
 
 

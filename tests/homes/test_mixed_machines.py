@@ -63,7 +63,7 @@ def test_order_in_which_talos_has_no_machine_for_an_image_cannot_finish(load):
     home.init()
     build_images_for(home, "arm64")
     assert "convert attic or porch before" in fix_of(home, "plan-can-finish")
-    home.edit("phases/migration.yaml", "edition: 5", "edition: 2")
+    home.edit("phases/migration.yaml", "edition: 6", "edition: 2")
     assert blocks(home) == set()
 
 

@@ -62,7 +62,7 @@ def test_first_machine_waits_for_a_later_one_unless_its_phase_accepts_that(load)
 def test_later_machine_only_warns_in_a_plan_of_an_earlier_edition(load):
     home = load("three-machines", *NOTES)
     home.init()
-    home.edit(PLAN, "edition: 5", "edition: 2")
+    home.edit(PLAN, "edition: 6", "edition: 2")
     home.ssh = answer_as_a_board
     assert home.findings() == {("K3s", "machine-firmware-fits"): "warn"}
     assert home.findings("node", "cellar")["node/cellar", "plan-can-finish"] == "warn"

@@ -32,8 +32,10 @@ EDITION_3 = 3
 EDITION_4 = 4
 #: The edition that checks the trusted proxies before an evening.
 EDITION_5 = 5
+#: The edition of all checks that are new in 0.4.0.
+EDITION_6 = 6
 #: What `migrate init` writes.
-NEWEST_EDITION = EDITION_5
+NEWEST_EDITION = EDITION_6
 
 
 class Loss(NamedTuple):

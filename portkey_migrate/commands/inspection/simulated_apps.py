@@ -40,7 +40,7 @@ _ALL = object()  # keeps a value as it is
 _TEXT = object()  # keeps a free text, without what looks like a secret
 _NAMED = {"name": _ALL, "optional": _ALL}
 _CONTAINER = {
-    **dict.fromkeys(("name", "image", "ports", "envFrom", "volumeMounts"), _ALL),
+    **dict.fromkeys(("name", "image", "ports", "envFrom", "volumeMounts", "restartPolicy"), _ALL),
     "env": {"name": _ALL, "valueFrom": _ALL},
     "securityContext": {"privileged": _ALL},
 }

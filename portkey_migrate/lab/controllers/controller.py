@@ -172,6 +172,9 @@ def ended(pod: Object, code: int, time: str) -> Object:
     conditions = [{"type": name, "status": "False", "reason": "PodCompleted"} for name in ("ContainersReady", "Ready")]
     containers = [{**one, "ready": False, "started": False, "state": exit_state(code, time)} for one in pod["status"].get("containerStatuses", ())]
     changes = {"phase": "Failed" if code else "Succeeded", "containerStatuses": containers}
+    if init := pod["status"].get("initContainerStatuses"):  # the kubelet stops the sidecars
+        stopped = {"ready": False, "started": False, "state": exit_state(0, time)}
+        changes["initContainerStatuses"] = [{**status, **stopped} if "running" in status["state"] else status for status in init]
     return {**pod, "status": {**pod["status"], **changes, "conditions": updated_conditions(pod, *conditions, time=time)}}
 
 

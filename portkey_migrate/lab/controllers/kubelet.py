@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from portkey_migrate.lab.app_facts import is_relay, part_of
 from portkey_migrate.lab.controllers.attachments import attachment_name, is_in_use, next_report
 from portkey_migrate.lab.controllers.binder import claims_that_wait, select_node
+from portkey_migrate.lab.controllers.container_statuses import container_statuses
 from portkey_migrate.lab.controllers.controller import Controller, Key, is_active, is_ready, key_of, owner_name, updated_conditions
 from portkey_migrate.lab.controllers.nodes import nodes_that_fit
 from portkey_migrate.lab.network.connections import reaches_entrance
@@ -138,7 +139,7 @@ class Kubelets(Controller):
     def _pull_seconds(self, world: Simulation, pod: Object) -> float:
         """Seconds for pulling the images that the node does not have yet."""
         node = self.get(world, "Node", "", pod["spec"]["nodeName"])
-        needed = {image_id(world, one["image"]) for one in pod["spec"]["containers"]}
+        needed = {image_id(world, one["image"]) for one in (*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"])}
         if node is None:
             return 0.0
         images = node["status"].get("images", [])
@@ -199,18 +200,7 @@ class Kubelets(Controller):
         status["conditions"] = updated_conditions(pod, *new_conditions, time=timestamp(now))
         # A program that has lacked its device has just started again.
         started = timestamp(now) if part_of(world.environment.facts, pod).get("device") else status.get("startTime", timestamp(now))
-        status["containerStatuses"] = [
-            {
-                "name": one["name"],
-                "image": one["image"],
-                "imageID": image_id(world, one["image"]),
-                "ready": pod_is_ready,
-                "started": True,
-                "restartCount": 0,
-                "state": {"running": {"startedAt": started}},
-            }
-            for one in pod["spec"]["containers"]
-        ]
+        status |= container_statuses(pod["spec"], lambda image: image_id(world, image), started, ready=pod_is_ready)
         self.replace(world, {**pod, "status": status})
 
     def _terminate(self, world: Simulation, now: float, pod: Object) -> float | None:

@@ -105,8 +105,9 @@ def _as_its_template(obj: dict[str, Any]) -> dict[str, Any]:
     pod["metadata"]["annotations"] = annotations
     if not annotations:
         del pod["metadata"]["annotations"]
+    statuses = (*pod["status"].get("containerStatuses", ()), *pod["status"].get("initContainerStatuses", ()))
     for name, field, own, _ in json.loads(record)["fields"]:
-        named = (*pod["spec"]["containers"], *pod["spec"].get("initContainers", ()), *pod["status"].get("containerStatuses", ()))
+        named = (*pod["spec"]["containers"], *pod["spec"].get("initContainers", ()), *statuses)
         for place in [found for found in named if found["name"] == name and field in found] if name else [pod["spec"]]:
             place[field] = own
             if own is None:

@@ -31,6 +31,19 @@ def test_scale_up_is_ready_within_the_measured_time(operator: Operator) -> None:
     assert operator.get("source", "Deployment", APP, APP)["status"]["readyReplicas"] == 2
 
 
+def test_init_container_has_ended_and_a_sidecar_runs(operator: Operator) -> None:
+    init = [{"name": "setup", "image": "setup:1"}, {"name": "proxy", "image": "proxy:1", "restartPolicy": "Always"}]
+    operator.pause_sync("source", APP)
+    operator.patch("source", "Deployment", APP, APP, {"spec": {"template": {"spec": {"initContainers": init}}}})
+    operator.wait(120)
+    (pod,) = operator.pods("source", APP, ready=True)
+    setup, proxy = pod["status"]["initContainerStatuses"]
+    assert setup["state"]["terminated"]["exitCode"] == 0
+    assert "running" in proxy["state"]
+    images = operator.get("source", "Node", "", pod["spec"]["nodeName"])["status"]["images"]
+    assert [setup["imageID"]] in [image["names"] for image in images]
+
+
 def test_recreate_ends_the_old_pods_first_even_for_an_earlier_template(operator: Operator) -> None:
     """Its ReplicaSet exists already."""
     app = "vaultwarden"

@@ -154,6 +154,20 @@ def test_kubeconfig_may_name_the_last_server_and_a_tunnel_is_a_warning(home: Hom
     assert check.run(home.context()).verdict == "ok"
 
 
+@pytest.mark.parametrize(("others", "edition", "verdict"), [(2, 6, "ok"), (1, 6, "block"), (1, 5, "warn")])
+def test_address_of_kube_vip_is_refused_when_two_servers_become_one(home: Home, others: int, edition: int, verdict: str) -> None:
+    container = {"name": "kube-vip", "image": "ghcr.io/kube-vip/kube-vip:v1.2.3", "env": [{"name": "address", "value": "192.168.0.100"}]}
+    home.source.put(make_object("DaemonSet", "kube-vip", "kube-system", spec={"template": {"spec": {"containers": [container]}}}))
+    home.machine = replace(MACHINE, other_servers=MACHINE.other_servers[:others])
+    context = home.context()
+    context.plan = replace(context.plan, edition=edition, accepted_losses=())
+    reach_api_at(home, "k3s.lan", "192.168.0.100")
+    result = check_by_id("k3s-api-is-elsewhere").run(context)
+    assert (result.verdict, "server: https://192.168.0.11:6443" in result.fix) == (verdict, verdict != "ok")
+    reach_api_at(home, "192.168.0.11")
+    assert check_by_id("k3s-api-is-elsewhere").run(context).verdict == "ok"
+
+
 def test_secure_boot_of_a_vm_is_no_obstacle(home: Home) -> None:
     """Talos gets another EFI disk."""
     home.answers.update(vm={**VM, "firmware": "uefi"}, output="uefi 1\nx86_64\n")

@@ -122,7 +122,7 @@ def pods_on(context: Context, node: str, side: str = "source") -> list[Mapping[s
     return [pod for pod in context.list(side, "Pod") if value_at(pod, "spec.nodeName") == node and has_to_move(pod)]
 
 
-def _is_accepted(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
+def may_wait(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
     """Whether the plan accepts that this Pod waits. It names the app, the namespace or the workload."""
     names = (pod["metadata"]["namespace"], controller_of(pod).get("name", ""))
     if any(has_prefix(name, accepted) for name in names for accepted in node.accept_waiting):
@@ -152,7 +152,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     places = [other for other in places_of(context, "source") if other.node["metadata"]["name"] != context.node.name]
     bound = [(pod, device) for pod in moving if (device := device_of(pod))]
     waiting = [*bound, *place((pod for pod in moving if not device_of(pod)), places)]
-    refused = [(pod, why) for pod, why in waiting if not _is_accepted(pod, context.node, context)]
+    refused = [(pod, why) for pod, why in waiting if not may_wait(pod, context.node, context)]
     values: dict[str, Any] = {"value": len(refused), "threshold": 0, "cluster": "source"}
     if down := interrupted_apps(context, "source", context.node.name):
         values |= {FOR_THE_QUESTION: f"Requests to {listed(down)} can fail until the Pods run again.", ABOUT_THE_DRAIN: True}
@@ -173,7 +173,7 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
 def waiting_apps_can_move(context: Context) -> CheckResult:
     """Records the answers and images of the apps in `accept-waiting`, for their moves. None loses the only node of a database."""
     node, records = context.node, {}
-    pods = [pod for pod in pods_on(context, node.name) if _is_accepted(pod, node, context)] if node and node.accept_waiting else []
+    pods = [pod for pod in pods_on(context, node.name) if may_wait(pod, node, context)] if node and node.accept_waiting else []
     bound = [name_of(pod) for pod in pods if sum(is_selected(pod, other) for other in context.list("source", "Node")) <= 1]
     for app in sorted({app for pod in pods for app in apps_of_pod(context, "source", pod)}):
         try:

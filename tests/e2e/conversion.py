@@ -38,6 +38,8 @@ class K3s:
         return Observation(self.node)
 
     def list(self, kind, _namespace=""):
+        if kind == "Pod":
+            return [], ""
         return [self.node if kind == "Node" else {"status": {"loadBalancer": {"ingress": [{"ip": PI_HOLE}]}}}], ""
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
 from portkey_migrate.apps.assignment.objects import CLAIM
+from portkey_migrate.apps.network.dhcp_servers import serves_dhcp
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.architectures import BuildReader
 from portkey_migrate.apps.nodes.machine_data import CLAIMS, HOST_PATHS, Data, MachineData
@@ -208,6 +209,7 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     """What the plan does not contain although it is needed, or although K3s may have it. `copied`: the settings that tasks copy."""
     if home.order.obstacle:
         yield home.order.obstacle
+    yield from _stopped_dhcp_servers(home)
     for old, new in home.order.node_names.items() if home.converts_machines else ():
         yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can get Talos only after they have moved."
     if soaks := home.order.soaks_with_two_control_planes:
@@ -228,6 +230,17 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     if home.source.unread:
         unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
         yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
+
+
+def _stopped_dhcp_servers(home: Home) -> Iterator[str]:
+    """The warnings about them. An app waits only if no other order works. A VM gets its address from Proxmox."""
+    apps = home.assignment.apps
+    stopped: set[str] = set()
+    for machine in (machine for machine in home.converted if not machine.vm):
+        stopped.update(apps if home.all_at_once else home.order.waiting.get(machine.name, ()))
+    for name, app in apps.items():
+        if name in stopped and any(map(serves_dhcp, home.assignment.programs_of(*app.workloads))):
+            yield f"{name} serves DHCP, and is down when a machine first starts Talos and needs an address. Let your router serve DHCP meanwhile."
 
 
 def describe(key: ObjectKey) -> str:

@@ -1,0 +1,96 @@
+"""Finds the DHCP servers that a conversion stops. The ISO and a new card get their address from one (facts/k3s#dhcp-servers)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import chain, takewhile
+from typing import NamedTuple
+
+from portkey_migrate.apps.assignment.objects import Object
+from portkey_migrate.apps.assignment.pods import apps_of_pod
+from portkey_migrate.apps.network.dhcp_servers import serves_dhcp
+from portkey_migrate.apps.nodes.placement import place, places_of
+from portkey_migrate.apps.workloads.live_entries import live_entries
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.drained_pods import has_to_move, name_of
+from portkey_migrate.core.cluster.programs import running_programs
+from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.core.model.hardware import Hardware
+from portkey_migrate.core.model.losses import EDITION_6
+from portkey_migrate.core.model.results import CheckResult, warn
+from portkey_migrate.machines.drain import may_wait
+from portkey_migrate.systems.k3s.hosts import hosts_of
+
+_SOCKETS = "ss -Hulpn 'sport = :67' 2>/dev/null || true"
+_SOCKET = re.compile(r'(?P<address>[^\s%]+)(%(?P<link>\S+))?:67\s.*?\(\("(?P<program>[^"]*)",pid=(?P<pid>\d+)')
+_ANY_ADDRESS = ("0.0.0.0", "*", "[::]", "255.255.255.255")  # noqa: S104 (they are read, not bound)
+_REMEDY = "let your router serve DHCP meanwhile, with the same reservations, and turn it off here (docs/reference/machines.md#your-dhcp-server)"
+
+
+class Listener(NamedTuple):
+    """A process that has the port of DHCP open in the network of its machine."""
+
+    program: str
+    control_groups: str
+
+    def belongs_to(self, pod: Object) -> bool:
+        return f"pod{pod['metadata'].get('uid')}" in self.control_groups.replace("_", "-")  # systemd's names have no dashes
+
+
+def stopped_servers(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
+    """A result for each DHCP server that would be down when this machine starts Talos."""
+    listeners = [*_listeners(context, node, address, hardware)]
+    pods = [pod for pod in context.list("source", "Pod") if _is_server(context, pod, listeners)]
+    is_evening = context.plan.all_at_once is not None
+    for pod in pods if is_evening else _stopped_by_drain(context, node, pods):
+        apps = apps_of_pod(context, "source", pod)
+        what = f"{apps[0] if apps else name_of(pod)} serves DHCP, and stops with {'K3s' if is_evening else node.name}"
+        yield _result(context, node, what, f"app/{apps[0]}" if apps else f"node/{node.name}")
+    for listener in listeners:
+        if not any(map(listener.belongs_to, pods)):
+            yield _result(context, node, f"{listener.program} serves DHCP on {node.name}, and ends with its old system", f"node/{node.name}")
+
+
+def _result(context: Context, node: Node, what: str, subject: str) -> CheckResult:
+    """Proxmox gives a VM its address, so only other machines depend on the server."""
+    starting = context.plan.nodes.values() if context.plan.all_at_once is not None else [node]
+    if all(machine.vm for machine in starting):
+        return warn(f"{what}, so devices get no address from it", _REMEDY)
+    return known_loss(context, "dhcp", f"{what}, but Talos needs DHCP for its first start", _REMEDY, subject=subject, edition=EDITION_6)
+
+
+def _listeners(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[Listener]:
+    """Without the servers of other networks, such as that on the bridge of libvirt."""
+    machine = f"{node.name}@{address}"
+    link = hardware.link_with(address)
+    for socket in _SOCKET.finditer(hosts_of(context).output(machine, _SOCKETS)):
+        if socket["address"] in (*_ANY_ADDRESS, address) and (link is None or socket["link"] in (None, link.name)):
+            yield Listener(socket["program"], hosts_of(context).output(machine, f"cat /proc/{socket['pid']}/cgroup || true"))
+
+
+def _is_server(context: Context, pod: Object, listeners: Sequence[Listener]) -> bool:
+    if value_at(pod, "status.phase") in ("Succeeded", "Failed"):
+        return False
+    programs = running_programs(pod["spec"], live_entries(context, "source", pod["metadata"]["namespace"]))
+    return any(listener.belongs_to(pod) for listener in listeners) or any(map(serves_dhcp, programs))
+
+
+def _stopped_by_drain(context: Context, node: Node, servers: Sequence[Object]) -> list[Object]:
+    """The servers of this machine, unless one goes on: on another machine of K3s, or on Talos."""
+    if not servers or any(pod["spec"].get("nodeName") not in (None, node.name) for pod in servers):
+        return []
+    others = [other for other in places_of(context, "source") if other.node["metadata"]["name"] != node.name]
+    for pod in servers:
+        fits_elsewhere = has_to_move(pod) and not place([pod], others)
+        moves_before = any(_moves_before(context.plan, app, node) for app in apps_of_pod(context, "source", pod))
+        if fits_elsewhere or (moves_before and not may_wait(pod, node, context)):
+            return []
+    return [*servers]
+
+
+def _moves_before(plan: Plan, app: str, node: Node) -> bool:
+    rows = chain.from_iterable(phase.items for phase in plan.phases)
+    earlier = takewhile(lambda item: item.subject != f"node/{node.name}", chain.from_iterable(rows))
+    return any(item.subject == f"app/{app}" and item.to != "prepared" for item in earlier)

@@ -16,7 +16,9 @@ from portkey_migrate.machines.k3s.hosts import DisableK3s, JoinThrough, KeepK3sS
 from portkey_migrate.machines.nodes import Cordon, DeleteNode, KeepLabelsAndTaints, RemoveEtcdMember, RestoreLabelsAndTaints
 from portkey_migrate.machines.proxmox.devices import replace_efi_disk
 from portkey_migrate.machines.proxmox.steps import CreateVm, DetachDisk, EjectIso, PowerOff, PowerOn, prepare_for_talos
+from portkey_migrate.machines.talos import boards
 from portkey_migrate.machines.talos.corrections import CorrectConfig
+from portkey_migrate.machines.talos.running_system import Running
 from portkey_migrate.machines.talos.steps import ApplyConfig, LeaveEtcd, MakeSecrets, ReplaceK3s
 from portkey_migrate.systems.talos.network import main_card
 
@@ -57,11 +59,12 @@ def start_in_maintenance(node: Node, machine: NodeInventory) -> list[Item]:
     if node.vm:
         return [*replace_efi_disk(node.vm, machine), *prepare_for_talos(node.vm), PowerOn(node.vm)]
     card = main_card(machine.hardware, machine.address) if machine.hardware is not None else None
-    mac = card.mac if card is not None else node.mac
+    mac = node.mac or (card.mac if card is not None else "")
     address = f"It must have the address {machine.address}: reserve that{f' for {mac}' if mac else ''} in your DHCP server."
     if node.board:  # it usually has no screen
-        swap = f"Take the card or disk with K3s out of {node.name}, and keep it for a rollback. Put in the one to which you have written Talos"
-        return [Question(f"{swap}, and switch the board on. {address} Is it on?")]
+        swap = f"Take the card or disk with K3s out of {node.name}, and keep it for a rollback. Put in the {boards.medium_of(node)} with Talos"
+        other_mac = f" {boards.LOOK_FOR_ANOTHER_MAC}." if boards.may_change_its_mac(node) else ""
+        return [Question(f"{swap}, and switch the board on. {address}{other_mac} Is it on?")]
     order = "" if _destroys_k3s(node, machine) else " Put the disk for Talos before that of K3s in the boot order."
     iso = "ISO for arm64" if machine.labels.get("kubernetes.io/arch") == "arm64" else "ISO"
     question = (
@@ -80,19 +83,28 @@ def _configure(node: Node, machine: NodeInventory) -> list[Item]:
     return [step, Check("talos-runs-from-its-disk")]
 
 
-def install_again(node: Node, machine: NodeInventory, *, runs_old_system: bool) -> list[Item]:
-    """After an installation that has failed. Days can have passed since the operator has agreed to lose the disk, so it asks again."""
-    disks = " or ".join(map(str, _erased(machine))) or "its disk"
+def install_again(node: Node, machine: NodeInventory, running: Running) -> list[Item]:
+    """After an installation that has failed, or a change of the plan. It asks again: days can have passed, and the disk can be another one."""
     values = f"the name server {node.machine.nameserver}" if node.machine.nameserver and not node.config else "the plan's values"
-    fate = "It needs a card to which you have just written Talos" if node.board else f"Talos will erase {disks}"
-    question = f"{node.name} gets its configuration again, with {values}. {fate}."
+    question = f"{node.name} gets a new configuration, with {values}. {_fate_of_the_disk(node, machine)}"
     has_content = _destroys_k3s(node, machine) or any(disk.content for disk in _erased(machine))
     return [
         Check("talos-configuration-is-valid"),
         Confirm(question, typed=True) if has_content else Confirm(f"{question} Continue?"),
-        *([switch_off(node), *start_in_maintenance(node, machine)] if runs_old_system else []),
+        MakeSecrets(),
+        *([switch_off(node)] if running is Running.OLD_SYSTEM else []),
+        *(start_in_maintenance(node, machine) if running is not Running.MAINTENANCE else []),
         *_configure(node, machine),
     ]
+
+
+def _fate_of_the_disk(node: Node, machine: NodeInventory) -> str:
+    if node.board:
+        return f"It needs a new {boards.medium_of(node)} to which you have just written Talos."
+    erased = f"Talos will erase {' or '.join(map(str, _erased(machine))) or 'its disk'}."
+    if node.vm:
+        return erased
+    return f"{erased} {_KEEP_K3S if _destroys_k3s(node, machine) else 'That disk has to come first in the boot order.'}"
 
 
 def correct_configuration(node: Node) -> list[Item]:

@@ -1,5 +1,6 @@
 """The card of a board on real Talos in container mode, with a board's answers. `test_three_machines.py` converts two boards."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -27,6 +28,18 @@ def refusal(move, check):
     return f"{result.message} {result.fix}"
 
 
+def assert_that_another_mac_address_needs_its_line(move):
+    """The record and the plan get an address that the boot loader of the old system has made up."""
+    context = move.context
+    old = context.machine.hardware
+    made_up = "ce:a3:0b:00:00:01"
+    context.machine = replace(context.machine, hardware=replace(old, links=tuple(replace(link, mac=made_up) for link in old.links)))
+    context.node = replace(context.node, mac=made_up)
+    context.plan = replace(context.plan, nodes={context.node.name: context.node})
+    (printed,) = re.findall(r'mac: "(\S+)"', refusal(move, "machine-is-in-maintenance"))
+    context.node = replace(context.node, mac=printed)
+
+
 def test_card_is_compared_with_the_plan_before_it_gets_a_configuration(k3s_host, talos, tmp_path):
     k3s_host.stop()
     k3s_host.disks = [hardware.k3s_card(), hardware.empty_disk("sda")]
@@ -51,7 +64,10 @@ def test_card_is_compared_with_the_plan_before_it_gets_a_configuration(k3s_host,
     talos_hardware.describe(talos)
     assert refusal(move, "install-disk-is-known").endswith("disk: 29")
 
+    assert_that_another_mac_address_needs_its_line(move)
+
     planned(move, disk=29).install()
+    assert talos.machine.mac in talos.documents("LinkAliasConfig")[0]["selector"]["match"]
     assert talos.documents()[0]["machine"]["install"]["disk"] in talos.system_disk.symlinks
     wait_for("the start with the configuration", lambda: talos.runs and move.runs_from_its_disk())
     with pytest.raises(Blocked, match="was used before"):

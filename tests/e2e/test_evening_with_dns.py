@@ -102,7 +102,7 @@ def test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_l
     assert "maintenance again" in home.do("advance", status=7)
     assert (machine.var / "lib/rancher").exists()
     home.edit("migration.yaml", {"target": {"machines": {"installer": INSTALLER}}})
-    assert "gets its configuration again" in home.do("advance")
+    assert "gets a new configuration" in home.do("advance")
     home.do("advance")
     wait_for("the end of the soak, and of the plan", lambda: home.phases_are_closed() or not home.migrate("advance"))
     home.do("finish")

@@ -8,6 +8,7 @@ from typing import NamedTuple
 _RASPBERRY = "siderolabs/sbc-raspberrypi"
 _ALLWINNER = "siderolabs/sbc-allwinner"
 _ROCKCHIP = "siderolabs/sbc-rockchip"
+CARD = "microSD card"
 #: The model of a VM of QEMU, which starts the ISO like a PC.
 _VIRTUAL = "linux,dummy-virt"
 
@@ -18,12 +19,18 @@ class Board(NamedTuple):
     title: str
     models: str  # a pattern for the model in the device tree, in lower case and without spaces or dashes
     since: str = "v1.12.0"  # the first Talos with the overlay, among those that `migrate` installs
+    medium: str = CARD  # from which it starts Talos (facts/talos#what-a-board-starts-from)
+
+    @property
+    def has_fixed_mac(self) -> bool:
+        """Whether each system finds the same MAC address. On other boards, the boot loader can make it up."""
+        return self.image == _RASPBERRY
 
 
 _TABLE = (
     Board("rpi_generic", _RASPBERRY, "Raspberry Pi 3 or 4", r"^raspberrypi(computemodule)?[34]"),
     Board("rpi_5", _RASPBERRY, "Raspberry Pi 5", r"^raspberrypi(computemodule)?5", "v1.12.3"),
-    Board("revpi_generic", _RASPBERRY, "Revolution Pi", r"revpi|revolutionpi"),
+    Board("revpi_generic", _RASPBERRY, "Revolution Pi", r"revpi|revolutionpi", medium="eMMC"),
     Board("bananapi_m64", _ALLWINNER, "Banana Pi M64", r"bananapim64$"),
     Board("libretech_all_h3_cc_h5", _ALLWINNER, "Libre Computer ALL-H3-CC H5", r"allh3cch5$"),
     Board("pine64", _ALLWINNER, "Pine64", r"^pine64(pinea64)?(plus)?$"),
@@ -49,7 +56,7 @@ _TABLE = (
     Board("rockpi4", _ROCKCHIP, "Radxa ROCK Pi 4A or 4B", r"rockpi4[ab]?(plus)?$"),
     Board("rockpi4c", _ROCKCHIP, "Radxa ROCK Pi 4C", r"rockpi4c$"),
     Board("rockpro64", _ROCKCHIP, "Pine64 RockPro64", r"rockpro64"),
-    Board("turingrk1", _ROCKCHIP, "Turing RK1", r"turing(machines)?rk1$"),
+    Board("turingrk1", _ROCKCHIP, "Turing RK1", r"turing(machines)?rk1$", medium="NVMe or USB disk"),
 )
 #: By the name of the overlay, which is the value of `board` in the plan.
 BOARDS = {board.overlay: board for board in _TABLE}

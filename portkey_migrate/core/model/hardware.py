@@ -33,6 +33,8 @@ class Disk:
         return f"{self.name} ({', '.join(filter(None, facts))})"
 
 
+#: In the change of a repeated installation: whether Talos saw the disks of K3s untouched just before it.
+FINDS_K3S = "finds_k3s"
 #: A link on a data disk to its top folder. Talos keeps an empty mount point if the disk is missing, and an app would start on that.
 LINK_TO_TOP = ".portkey-migrate-disk/top"
 

@@ -5,10 +5,11 @@ Each step changes the configuration once. All steps are undone in the reverse or
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 from ipaddress import ip_address, ip_network
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
@@ -306,6 +307,20 @@ def _new(context: Context) -> Mapping[str, Any]:
 
 def _new_disk(settings: MachineSettings, serial: str) -> str:
     return f"{settings.storage}:{settings.disk},discard=on,serial={serial},ssd=1"
+
+
+class CreatedDisk(NamedTuple):
+    storage: str
+    gib: int
+
+
+def created_disk(context: Context, vm: int) -> CreatedDisk | None:
+    """The disk for Talos that the subject's move has asked Proxmox for. None: it has not yet."""
+    change = context.changes.get(AttachNewDisk(vm).name) or context.changes.get(CreateVm(vm).name)
+    for value in change.sent_only.values() if change is not None else ():
+        if found := re.match(r"([^:]+):(\d+),.*serial=", str(value)):
+            return CreatedDisk(found[1], int(found[2]))
+    return None
 
 
 def _order(devices: list[str]) -> str | None:

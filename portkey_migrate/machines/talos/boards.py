@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Node, Plan
-from portkey_migrate.core.model.boards import BOARDS, board_of
+from portkey_migrate.core.model.boards import BOARDS, CARD, board_of
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.model.results import ABOUT_THE_DRAIN, FOR_THE_QUESTION, ON_MACHINE, OWNER_CAN_MEND, CheckResult, block, ok, warn
 from portkey_migrate.core.sizes import GIB
@@ -28,6 +28,15 @@ _TOLERANCE = 0.88
 #: For a board that starts from the network, and so has no disk to compare with.
 _USUAL_CARD = 32 * _GB
 _PAGE = "docs/reference/machines.md#boards"
+LOOK_FOR_ANOTHER_MAC = "Under Talos, this board can have another MAC address. If your DHCP server shows a new one, reserve the address for that"
+
+
+def medium_of(node: Node) -> str:
+    return BOARDS[node.board].medium
+
+
+def may_change_its_mac(node: Node) -> bool:
+    return bool(node.board) and not BOARDS[node.board].has_fixed_mac
 
 
 def image_of(node: Node, plan: Plan) -> Build:
@@ -94,16 +103,23 @@ def compare_model(node: Node, model: str) -> CheckResult:
         return block(f"Talos has no overlay for {node.name} ({named})", fix, cluster="source")
     if board is None:
         return warn(f"{node.name} ({named}) starts Talos only if it is a {BOARDS[node.board].title}, as the plan says", cluster="source")
+    if "Compute Module" in model or board.medium != CARD:
+        why = f"{node.name} is a {named}. If it has eMMC, it starts from that, and writing to it can destroy K3s: see {_PAGE}"
+        return warn(why, "save an image of the eMMC first", cluster="source", **{FOR_THE_QUESTION: f"{why}.", ABOUT_THE_DRAIN: True})
     return ok(f"{node.name} is a {named}", cluster="source")
 
 
 def card_to_prepare(node: Node, plan: Plan, hardware: Hardware) -> CheckResult:
     """What the owner has to do before anything stops."""
     image = image_of(node, plan)
-    card = f"a new card or disk of at least {least_size(node, hardware) // _GB} GB"
+    card = f"a new {medium_of(node)} of at least {least_size(node, hardware) // _GB} GB"
     statement = f"First write Talos for {node.name} to {card}: download {image.card_url} and write it with Raspberry Pi Imager or balenaEtcher."
+    fix = how_to_write(node, image)
+    if medium_of(node) == CARD and any(disk.has_k3s and "mmcblk" not in disk.name for disk in hardware.disks):
+        statement += f" K3s is on another kind of disk, from which this board may not start Talos: see {_PAGE}."
+        fix.append(Fix(f"Talos may not start from an SSD, as K3s does. For a smaller card, set `disk` of the node to its GB: {_PAGE}"))
     values = {ON_MACHINE: node.name, FOR_THE_QUESTION: statement, ABOUT_THE_DRAIN: True}
-    return warn(f"have {card} with Talos ready", how_to_write(node, image), **values)
+    return warn(f"have {card} with Talos ready", fix, **values)
 
 
 # ---- in maintenance ----

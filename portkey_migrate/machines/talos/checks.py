@@ -7,19 +7,21 @@ from contextlib import suppress
 from functools import partial, wraps
 from typing import Any
 
+from portkey_migrate.apps.network.kube_vip import kube_vip_addresses
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.k3s_servers import addresses_of
-from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.cluster.programs import running_programs
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Ref, value_at
+from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok, skip, unknown, warn
+from portkey_migrate.core.model.stored_values import decode
 from portkey_migrate.core.model.talos_settings import host_name, minor, plan_problems
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
+from portkey_migrate.core.plan.edits import is_edited
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
@@ -42,7 +44,7 @@ from portkey_migrate.machines.talos.discovery import (
 from portkey_migrate.machines.talos.running_system import MACHINES, while_talos_runs
 from portkey_migrate.machines.talos.steps import pins_of
 from portkey_migrate.systems.kube.clients import KUBECTL
-from portkey_migrate.systems.kube.secret import is_masked
+from portkey_migrate.systems.talos import install_disk, network
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import GUEST_AGENT, SCHEMATIC, documents_of
@@ -52,7 +54,7 @@ from portkey_migrate.systems.talos.talosctl import download
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _ETCD_SIZE, _SHOWN = 3, 8
 _STARTED = ("booting", "running")  # a control plane is `booting` until it is a member of etcd (facts/talos#stages-of-a-machine)
-_KUBE_VIP_ADDRESS = ("address", "vip_address")  # of newer and of older versions (facts/k3s#the-address-of-the-api-server)
+_USES_THE_PLAN = "the next `migrate advance` checks the plan's values, and uses them"
 
 
 def _machine(context: Context) -> tuple[str, str]:
@@ -151,11 +153,6 @@ def _setup(context: Context, node: Node) -> Setup:
 # ---- one machine ----
 
 
-def _wait_for_owner(node: Node) -> dict[str, bool]:
-    """The values with which a refusal waits for the owner, who can put in another card."""
-    return {OWNER_CAN_MEND: True} if node.board else {}
-
-
 @check(scenario="machine-of-another-node", reads=("talos", "proxmox"), timeout=_BOOT, sources="facts/talos#the-right-machine")
 def machine_is_in_maintenance(context: Context) -> CheckResult:
     """Talos waits for a configuration at the node's address, and the machine there has the node's MAC address."""
@@ -174,31 +171,65 @@ def machine_is_in_maintenance(context: Context) -> CheckResult:
     values |= {"value": ", ".join(macs), "threshold": wanted}
     if not wanted:
         return unknown(f"the MAC address of {name} is not known", Fix("add it to the node in phases/migration.yaml", "mac: ADDRESS"), **values)
-    if wanted not in macs:
-        owner = next((other.name for other in context.plan.nodes.values() if mac_of(context, other) in macs), "a machine that is not in the plan")
-        return block(f"the machine at {address} is {owner}, not {name}: it has the MAC address {', '.join(macs)} and not {wanted}",
-                     f"give {name} the address {address}, and the other machine its own", **values, **_wait_for_owner(context.node))  # fmt: skip
-    return ok(f"{name} waits for its configuration at {address}", **values)
+    result = _compare_macs(context, context.node, wanted, macs)
+    return result.changed(values={**result.values, **values})
+
+
+def _compare_macs(context: Context, node: Node, wanted: str, macs: Sequence[str]) -> CheckResult:
+    """A refusal waits for the owner if another card, or a line in the plan, can end it."""
+    address = address_of(context, node)
+    card = network.main_card(hardware_of(context, node), address)
+    replaced = card.mac if card is not None and card.mac != wanted and not node.vm else ""
+    waits: dict[str, Any] = {OWNER_CAN_MEND: True} if node.board or replaced else {}
+    set_mac = f"set for {node.name} in phases/migration.yaml"
+    if replaced and replaced in macs and not (node.config and wanted in macs):
+        why = f"{node.name} still has the card {replaced}, which had its address on K3s, and the plan names {wanted}"
+        return block(why, Fix(f"keep the cable in that card, and {set_mac}", f'mac: "{replaced}"'), **waits)
+    if wanted in macs:
+        return ok(f"{node.name} waits for its configuration at {address}")
+    owner = next((other.name for other in context.plan.nodes.values() if mac_of(context, other) in macs), "")
+    found = f"has the MAC address {', '.join(macs)} and not {wanted}"
+    own_addresses = f"give {node.name} the address {address}, and the other machine its own"
+    if waits and not owner:
+        lines = [FileEdit(to_copy=f'mac: "{mac}"') for mac in macs]
+        which = " the line of the card with the cable" if len(macs) > 1 else ""
+        fix = [FileEdit(f"if that machine is {node.name}, {set_mac}{which}:"), *lines, Fix(f"otherwise {own_addresses}")]
+        return block(f"the machine at {address} {found}", fix, **waits)
+    return block(f"the machine at {address} is {owner or 'a machine that is not in the plan'}, not {node.name}: it {found}", own_addresses, **waits)
 
 
 @check(scenario="machine-with-two-disks", reads=("talos", "proxmox"), sources="facts/talos#the-right-disk")
 def install_disk_is_known(context: Context) -> CheckResult:
-    """Talos finds the disk that was chosen for it, and that disk is empty or was named in a question. The card of a board is large enough."""
+    """Talos finds the disk that the plan names now, and that disk is empty or was named in a question. The card of a board is large enough."""
     if context.node is None:
         return unknown("only a node has a machine", cluster="talos")
+    node = context.node
+    waits: dict[str, Any] = {"cluster": "talos", OWNER_CAN_MEND: True}
+    if is_edited(context.plan, node) or install_disk.has_changed(hardware_of(context, node), node, context.plan.home):
+        return block(f"the plan for {node.name} has changed since this installation began", _USES_THE_PLAN, **waits)
     try:
-        disks, name = disks_to_erase(context, context.node)
+        disks, name = disks_to_erase(context, node)
     except Blocked as error:
-        return block(error.what, error.advice, cluster="talos", **_wait_for_owner(context.node))
-    if context.node.board:
+        return block(error.what, error.advice, **(waits if node.board else {"cluster": "talos"}))
+    if outdated := _outdated_value(context, node, disks[0]):
+        return block(f"the recorded configuration names {outdated}", _USES_THE_PLAN, **waits)
+    if node.board:
         return ok(f"Talos keeps its data on {disks[0]}", value=name, cluster="talos")
-    sent = sent_configuration(context, context.node)
-    is_sent_again = sent.get("move", context.key) == context.key and not context.node.config
-    recorded = value_at(sent, "setup.disk") if is_sent_again else None
-    if recorded and recorded not in (disks[0].name, *disks[0].links):
-        why = f"the recorded configuration names {recorded}, and the disk for Talos is {disks[0]}"
-        return block(why, Fix(to_copy=f"migrate rollback node {context.node.name}"), cluster="talos")
     return ok(f"Talos will be installed on {' or '.join(map(str, disks))}", value=name, cluster="talos")
+
+
+def _outdated_value(context: Context, node: Node, disk: Disk) -> str:
+    """What is wrong in the configuration that an interrupted step would send again, or ""."""
+    sent = sent_configuration(context, node)
+    if "setup" not in sent or sent.get("move", context.key) != context.key:
+        return ""
+    recorded = decode(Setup, sent["setup"])
+    planned = _setup(context, node)
+    if not node.config and recorded.disk not in (disk.name, *disk.links):
+        return f"{recorded.disk or 'no disk'}, and the disk for Talos is {disk}"
+    if recorded.mac != planned.mac:
+        return f"{recorded.mac}, and the MAC address is {planned.mac}"
+    return "other files than the plan" if (recorded.own, recorded.patches) != (planned.own, planned.patches) else ""
 
 
 @check(scenario="talos-not-installed", reads=("talos",), timeout=_INSTALL, sources="facts/talos#stages-of-a-machine")
@@ -481,18 +512,9 @@ def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:
     if side not in context.sides:
         return
     if side == "source":
-        yield from _kube_vip(context)
+        yield from ((address, "kube-vip") for address in kube_vip_addresses(context))
     for node in context.list(side, "Node"):
         if is_node_ready(node):  # a machine that was converted can be listed in both clusters for some minutes
             yield from ((address, f"node {node['metadata']['name']}") for address in addresses_of(node))
     for service in context.list(side, "Service"):
         yield from ((address, f"Service {name_of(service)}") for address in published_addresses(service))
-
-
-def _kube_vip(context: Context) -> Iterator[tuple[str, str]]:
-    """The virtual address that kube-vip really announces on K3s, whatever the plan says."""
-    for one in context.list("source", "DaemonSet"):
-        entries = live_entries(context, "source", one["metadata"].get("namespace", ""))
-        for program in running_programs(value_at(one, "spec.template.spec") or {}, entries):
-            values = program.variables if "kube-vip" in program.image else {}
-            yield from ((values[name], "kube-vip") for name in _KUBE_VIP_ADDRESS if values.get(name) and not is_masked(values[name]))

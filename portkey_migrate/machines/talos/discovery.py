@@ -16,7 +16,7 @@ from portkey_migrate.apps.nodes.machine_data import HOST_PATHS, MachineData
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import AppInventory, Fields, Node, NodeInventory, Ref, value_at
+from portkey_migrate.core.model import AppInventory, Fields, Node, NodeInventory, Plan, Ref, value_at
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.talos import boards
@@ -114,12 +114,21 @@ def prefixed_address(context: Context, node: Node) -> str:
 
 
 def mac_of(context: Context, node: Node) -> str:
-    """The MAC address by which a machine is recognized: that of the card with its address. "": it is not known."""
+    """The MAC address by which a machine is recognized: the plan's, or that of the card with its address. "": it is not known."""
+    if node.mac and not node.vm:
+        return node.mac.lower()
     card = network.main_card(hardware_of(context, node), address_of(context, node))
     vm = proxmox_of(context).vm(node.vm) if node.vm else {}
     if card is not None and card.mac in vm.get("macs", [card.mac]):  # a VM whose card was replaced since has its address on its first one
         return card.mac
     return str(vm.get("mac") or node.mac).lower()
+
+
+def other_owner_of_mac(plan: Plan, node: Node, address: str, old: Hardware) -> str:
+    """The other node, or the card in another network, that has the node's `mac`; "" if none has."""
+    nodes = [other.name for other in plan.nodes.values() if other.name != node.name and other.mac == node.mac]
+    cards = ["one of its other cards" for card in network.cards(old, address, plan)[1:] if card["mac"] == node.mac]
+    return next(iter([*nodes, *cards]), "")
 
 
 def sent_configuration(context: Context, node: Node) -> Fields:
@@ -146,6 +155,10 @@ def disks_to_erase(context: Context, node: Node) -> tuple[list[Disk], str]:
         by_link = Fix(f"in {node.config}, name the disk by its link in /dev/disk/by-id")
         advice = by_link if node.config else Fix(to_copy=f"migrate rollback node {node.name}")
         raise Blocked(f"Talos would erase {other} of {node.name}, which is not empty and was not named in a question", fix=advice)
+    if sent_configuration(context, node) and (used := next((disk for disk in now if disk.has_talos and disk not in disks), None)):
+        fix = Fix(f"restart {node.name}, choose the entry that resets Talos in the boot menu of the ISO, and then start the ISO again")
+        raise Blocked(f"an earlier installation has left {used} of {node.name}, which Talos would use instead of {disks[0]}", fix=fix)
+    install_disk.refuse_other_disk_in_patches(now, disks, node, context.plan.home)
     return disks, install_disk.name_in_configuration(disks[0], now)
 
 

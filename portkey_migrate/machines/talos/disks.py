@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.names import LOCAL_PATH
 from portkey_migrate.core.errors import Blocked, MigrateError
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Plan, Ref, Volume, value_at
+from portkey_migrate.core.model.hardware import Disk
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.text import listed
@@ -71,8 +72,7 @@ def talos_disks_have_room(context: Context) -> CheckResult:
     fix = f"a disk of {enough} GiB holds all: set `disk` of a VM, or `install-disk`, in phases/migration.yaml"
     if any(node.board for node in plan.nodes.values()):
         fix += f". For a board, set `disk: {boards.disk_with_at_least(enough)}` or more, and get such a card"
-    documents = (document for node in plan.nodes.values() for document in documents_of(node, plan))
-    has_more = any(value_at(document, key) for document in documents for key in ("provisioning", "discovery", "machine.disks"))
+    has_more = _has_further_volumes(plan)
     if min(rooms) <= 0 or sum(measured) + images > sum(rooms) or max(measured, default=0) > max(rooms):
         if unread := [name for name, size in disks.items() if not size]:
             return unknown(f"it is not known which disk Talos gets on {', '.join(unread)}", Fix(to_copy=f"migrate preflight node {unread[0]}"))
@@ -83,6 +83,23 @@ def talos_disks_have_room(context: Context) -> CheckResult:
         doubt = "Kubernetes places a volume without regard to room" if len(measured) == len(sizes) else "Volumes that were not measured count as full"
         return warn(f"{found}. {doubt}", fix)
     return ok(found)
+
+
+def _has_further_volumes(plan: Plan) -> bool:
+    documents = (document for node in plan.nodes.values() for document in documents_of(node, plan))
+    return any(value_at(document, key) for document in documents for key in ("provisioning", "discovery", "machine.disks"))
+
+
+def room_on_smaller_disk(context: Context, disk: Disk) -> CheckResult:
+    """The room on a disk that was chosen after the conversion had begun. Once K3s has ended, only the exports tell the size of the data."""
+    plan = context.plan
+    if plan.all_at_once is None and context.machine is not None and not context.machine.is_last_server:
+        return talos_disks_have_room(context)
+    has_all_data = plan.all_at_once is not None and len(plan.nodes) == 1 and not _has_further_volumes(plan)
+    data = sum(backup["bytes"] for backup in exports_of(context).sizes()) if has_all_data else 0
+    if data < room_on(disk.size):
+        return ok()
+    return block(f"Talos and its data need a disk of {disk_for(data)} GiB", "name a larger disk in the plan")
 
 
 def _lack_for_longhorn(context: Context, need: float, disks: Mapping[str, float], fix: str, *, has_more: bool) -> CheckResult | None:

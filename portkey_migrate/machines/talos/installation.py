@@ -39,8 +39,9 @@ from portkey_migrate.core.model.results import (
 )
 from portkey_migrate.core.model.talos_settings import address_problems
 from portkey_migrate.core.text import shell_line
+from portkey_migrate.machines.k3s import dhcp
 from portkey_migrate.machines.talos import boards
-from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, survey
+from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, other_owner_of_mac, survey
 from portkey_migrate.systems.k3s.hardware import TUNNELS, WIFI
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.k3s_service import read_mappings
@@ -109,6 +110,7 @@ def disk_for_talos_is_certain(context: Context, node: Node, _address: str, hardw
             yield boards.card_to_prepare(node, context.plan, hardware)
             return
         disks = install_disk.chosen(hardware, node, install_disk.own_install(node, context.plan.home))
+        install_disk.refuse_other_disk_in_patches(hardware.disks, disks, node, context.plan.home)
     except Blocked as error:
         yield block(error.what, error.advice)
     else:
@@ -133,14 +135,16 @@ def _iso_of(context: Context, node: Node) -> str:
 @check(
     real_case=f"{_CASES}::test_network_that_talos_would_not_get_is_refused",
     reads=("hosts", "source"),
-    losses=("tunnels",),
-    sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers",
+    losses=("tunnels", "dhcp"),
+    sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers, facts/k3s#dhcp-servers",
 )
 @of_each_machine
 def network_fits_talos(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
-    """Talos can get the network and the time servers that the machine has, and the addresses of the plan fit it."""
+    """Talos can get the network and the time servers that the machine has, the plan's addresses fit it, and no DHCP server stops."""
     yield from _time_servers(context, node, hardware)
     yield from _wifi(context.plan, node, address, hardware)
+    yield from _mac(context.plan, node, address, hardware)
+    yield from dhcp.stopped_servers(context, node, address, hardware)
     if node.config:
         yield skip(f"your own machine configuration has the network of {node.name}")
         return
@@ -181,6 +185,18 @@ def _lost_links(context: Context, node: Node, address: str, hardware: Hardware) 
             yield block(lost, patch)
 
 
+def _mac(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
+    """With the operator's own configuration, the address only recognizes the machine, so that of any card will do."""
+    card = network.main_card(hardware, address)
+    if card is None or node.vm or node.mac in ("", card.mac) or (node.config and any(link.mac == node.mac for link in hardware.links)):
+        return
+    if boards.may_change_its_mac(node) and not other_owner_of_mac(plan, node, address, hardware):
+        yield warn(f"{node.name} has the MAC address {card.mac} on K3s, and the plan expects {node.mac} under Talos")
+    else:
+        fix = Fix("set in phases/migration.yaml", f"mac: {card.mac}")
+        yield block(f"the card of {node.name} with the address {address} is {card.mac}, not {node.mac}", fix)
+
+
 def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
     card = network.main_card(hardware, address)
     if card is None:
@@ -188,14 +204,11 @@ def _cards(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator
     cards = network.cards(hardware, address, plan)
     if network.is_patched(node, plan) and len(cards) > 1:
         yield warn(f"your patches configure links, so the other cards of {node.name} get only what they say")
-    if not node.vm and node.mac and node.mac != card.mac:
-        fix = Fix("set in phases/migration.yaml", f"mac: {card.mac}")
-        yield block(f"the card of {node.name} with the address {address} is {card.mac}, not {node.mac}", fix)
     if not node.machine.gateway and not any(route.destination == "default" for link in hardware.links for route in link.routes):
         fix = Fix("add to phases/migration.yaml", "machines: {gateway: ADDRESS}")
         yield block(f"{node.name} has no default route, and the plan has no gateway", fix)
     if not node.vm and not card.leased:
-        fix = Fix(f"reserve {address} for {card.mac} in your DHCP server")
+        fix = Fix(f"reserve {address} for {node.mac or card.mac} in your DHCP server")
         yield warn(f"K3s has a fixed address, but the {'new card' if node.board else 'Talos ISO'} asks DHCP for one", fix, **{ON_MACHINE: node.name})
     yield ok(f"{node.name} keeps {', '.join([network.with_prefix(hardware, address), *(own for other in cards for own in other['addresses'])])}")
 

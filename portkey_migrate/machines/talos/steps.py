@@ -16,6 +16,7 @@ from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Recipe, undo
 from portkey_migrate.core.model import Change, Fields, Node, Observation, Plan, Ref, Task
+from portkey_migrate.core.model.hardware import FINDS_K3S
 from portkey_migrate.core.model.results import OWNER_CAN_MEND, CheckResult, block, not_yet, ok
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.steps import OnRollback, Step
@@ -33,20 +34,22 @@ from portkey_migrate.machines.talos.discovery import (
     member_at,
     prefixed_address,
     running_control_planes,
+    sent_configuration,
     talosctl_line,
     waits_for_bootstrap,
 )
 from portkey_migrate.machines.talos.running_system import MACHINES, old_system, while_talos_runs
 from portkey_migrate.systems.talos.api import state_of, talos_of
 from portkey_migrate.systems.talos.configuration import Setup
+from portkey_migrate.systems.talos.install_disk import has_whole_k3s
 
 _EXISTS = {"exists": True}
 _BEFORE_AN_INSTALLATION: tuple[str, ...] = (
     "machine-is-in-maintenance",
     "installer-fits-the-machine",
-    "install-disk-is-known",
     "talos-secrets-fit",
     "talos-gets-the-time",
+    "install-disk-is-known",  # after those that wait, because it reads the plan's file again
 )
 
 
@@ -101,8 +104,10 @@ class ApplyConfig(TalosStep):
         node = planned_node(context, self.node)
         try:
             seen = context.get(ref)
-        except Unreachable:
+        except Unreachable as error:
             if old_system(context, node) is None:
+                if not attempted and boards.may_change_its_mac(node):
+                    raise Unreachable(f"{error.what}. {boards.LOOK_FOR_ANOTHER_MAC}", why=error.why) from None
                 raise
             how = "without the card or disk with K3s" if node.board else "and choose the Talos ISO in its boot menu"
             raise Unreachable(f"{self.node} runs its old system. Restart it, {how}") from None
@@ -136,7 +141,11 @@ class ApplyConfig(TalosStep):
         setup = Setup.of(node, context.plan, address=prefixed, mac=mac_of(context, node), disk=disk, hardware=hardware_of(context, node))
         asked = talos_of(context).time(address)["servers"]  # the fixed address ends DHCP, which may have named them
         setup = replace(setup, time_servers=(*setup.time_servers, *asked))
-        return {"setup": asdict(setup), "files": talos_of(context).digest_of_files(setup), "move": context.key}
+        sent: Fields = {"setup": asdict(setup), "files": talos_of(context).digest_of_files(setup), "move": context.key}
+        old = hardware_of(context, node)
+        if old.erased and self.effect != ReplaceK3s.effect and sent_configuration(context, node):  # which may have named the disk with K3s
+            return {**sent, FINDS_K3S: has_whole_k3s(old, talos_of(context).disks(address))}
+        return sent
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         return while_talos_runs(context, [planned_node(context, self.node)], partial(self._has_configuration, change, context))

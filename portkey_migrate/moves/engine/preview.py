@@ -11,6 +11,7 @@ from portkey_migrate.core.model import CLUSTERS, Change, products, split_path
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.journal import outages
+from portkey_migrate.moves.engine.changed_machines import INSTALLED, changed_machine
 from portkey_migrate.moves.engine.questions import downtimes_of, fill_in
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.trial_statements import for_the_preview
@@ -59,6 +60,8 @@ def preview(subjects: Subjects, id_: str) -> PlanView:
     method, life, entry = subjects.method(subject), subjects.lifecycle(subject), subjects.entry(subject)
     context = subjects.context(subject)
     context.key = "pm-next"
+    if not life.reached(subject.state, INSTALLED) and (change := changed_machine(subjects, subject)) is not None:
+        context.machine = change.machine
     lines: list[Line] = []
     items: list[Item] = []
     problems: list[str] = []

@@ -9,24 +9,23 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, Refused
-from portkey_migrate.core.hints import Fix, Fixes, Hint, arguments
+from portkey_migrate.core.errors import Refused
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Item
-from portkey_migrate.core.model import Node
-from portkey_migrate.core.model.results import block
-from portkey_migrate.journal.rows import Subject, Transition
+from portkey_migrate.core.model import Node, NodeInventory
+from portkey_migrate.journal.rows import Row, Subject, Transition
 from portkey_migrate.machines import recipes
 from portkey_migrate.machines.k3s.hosts import StopK3s
 from portkey_migrate.machines.talos.corrections import correction_of
 from portkey_migrate.machines.talos.discovery import control_planes
+from portkey_migrate.machines.talos.replanning import refusal
 from portkey_migrate.machines.talos.running_system import Running, remedy, running_on
 from portkey_migrate.machines.talos.steps import ApplyConfig, task_of
 from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.engine.changed_machines import INSTALLED, changed_machine
 from portkey_migrate.moves.engine.machine_advice import depends_on_machines
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.recipes.own_tasks import RUN
-
-_INSTALLED = "installed"
 
 
 class Repetition(NamedTuple):
@@ -34,6 +33,7 @@ class Repetition(NamedTuple):
     dest: str
     items: Sequence[Item]
     why: str
+    machine: NodeInventory | None = None  # its new record
 
 
 def repetitions_before(subjects: Subjects, subject: Subject) -> Iterator[Repetition]:
@@ -47,8 +47,23 @@ def repetitions_before(subjects: Subjects, subject: Subject) -> Iterator[Repetit
         is_being_installed = not subjects.reached(machine.id, "joined") and _was_configured(subjects, machine)
         if is_being_installed and (has_failed or subject.id == machine.id):
             yield from _of_machine(subjects, machine, node)
+    open_ = subjects.journal.open_transition(subject.id)
+    if open_ is not None and open_.reaches == INSTALLED and (repetition := changed_installation(subjects, subject)) is not None:
+        yield repetition
     if latest is not None and latest.outcome == "parked":
         yield from _of_commands(subjects, subject, latest)
+
+
+def changed_installation(subjects: Subjects, subject: Subject) -> Repetition | None:
+    """The installation with the disk and the MAC address that the plan has now, for a machine to which no configuration was sent yet."""
+    if subject.kind != "node" or _sent_configurations(subjects, subject) or (change := changed_machine(subjects, subject)) is None:
+        return None
+    node = subjects.plan.nodes[subject.name]
+    context = subjects.context(subject)
+    running = running_on(context, node)
+    if running is Running.OLD_SYSTEM:
+        _refuse_while_k3s_runs(context, node)
+    return Repetition(subject, INSTALLED, recipes.install_again(node, change.machine, running), change.why, change.machine)
 
 
 def _of_commands(subjects: Subjects, task: Subject, parked: Transition) -> Iterator[Repetition]:
@@ -66,13 +81,15 @@ def _of_machine(subjects: Subjects, subject: Subject, node: Node) -> Iterator[Re
         _refuse_while_cluster_is_recorded(subjects, context, node)
         if running is Running.OLD_SYSTEM:
             _refuse_while_k3s_runs(context, node)
-        items = recipes.install_again(node, context.machine, runs_old_system=running is Running.OLD_SYSTEM)
-        yield Repetition(subject, _INSTALLED, items, f"{node.name} {running.value}")
+        change = changed_machine(subjects, subject)
+        machine = change.machine if change is not None else context.machine
+        why = f"{node.name} {running.value}" + (f". {change.why}" if change is not None else "")
+        yield Repetition(subject, INSTALLED, recipes.install_again(node, machine, running), why, machine)
     elif running is Running.OLD_SYSTEM_BESIDE_TALOS:
-        raise _refusal(f"{node.name} {running.value}", remedy(node, running))
-    elif running is Running.TALOS and subject.state == _INSTALLED and (correction := correction_of(context, node)) is not None:
+        raise refusal(f"{node.name} {running.value}", remedy(node, running))
+    elif running is Running.TALOS and subject.state == INSTALLED and (correction := correction_of(context, node)) is not None:
         why = f"The plan has {' and '.join(correction.changes)} for {node.name}"
-        yield Repetition(subject, _INSTALLED, recipes.correct_configuration(node), why)
+        yield Repetition(subject, INSTALLED, recipes.correct_configuration(node), why)
 
 
 def _was_configured(subjects: Subjects, subject: Subject) -> bool:
@@ -80,9 +97,12 @@ def _was_configured(subjects: Subjects, subject: Subject) -> bool:
     unfinished = subjects.journal.open_transition(subject.id)
     if unfinished is not None and unfinished.direction == "back":
         return False
+    return any(row.done_at is not None or transition.outcome is not None for transition, row in _sent_configurations(subjects, subject)[-1:])
+
+
+def _sent_configurations(subjects: Subjects, subject: Subject) -> list[tuple[Transition, Row]]:
     started = subjects.started_rows(subject, subjects.full_lifecycle(subject).first)
-    sent = [(transition, row) for transition, row in started if row.name == ApplyConfig(subject.name).name]
-    return any(row.done_at is not None or transition.outcome is not None for transition, row in sent[-1:])
+    return [(transition, row) for transition, row in started if row.name == ApplyConfig(subject.name).name]
 
 
 def _refuse_while_k3s_runs(context: Context, node: Node) -> None:
@@ -102,8 +122,4 @@ def _refuse_while_cluster_is_recorded(subjects: Subjects, context: Context, node
     since = sorted((transition for transition in begun if transition.id >= created), key=lambda transition: -transition.id)
     commands = [Fix(to_copy=f"migrate rollback {arguments(transition.subject)}") for transition in since]
     if commands:
-        raise _refusal(f"{node.name} has lost Talos, and with it the new cluster", commands)
-
-
-def _refusal(what: str, fix: Fixes) -> Blocked:
-    return Blocked(what, result=block(what, fix), hint=Hint("migrate advance", "after that fix"))
+        raise refusal(f"{node.name} has lost Talos, and with it the new cluster", commands)

@@ -35,12 +35,12 @@ from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.journal.way_back import K3s, Way, way_back
-from portkey_migrate.moves.engine import evening_trials, failed_moves
+from portkey_migrate.moves.engine import changed_machines, evening_trials, failed_moves
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.engine.machine_advice import add_advice_about_machines
 from portkey_migrate.moves.engine.planned_trial import try_before_downtime
 from portkey_migrate.moves.engine.questions import rollback_keeps
-from portkey_migrate.moves.engine.repetitions import repetitions_before
+from portkey_migrate.moves.engine.repetitions import Repetition, changed_installation, repetitions_before
 from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
 from portkey_migrate.moves.engine.run import StoresCopies
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -138,8 +138,25 @@ class Transitions:
         return replace(self._at_gate(subject), details={"trial": trial.document()} if trial is not None else {})
 
     def _repeat_what_has_not_held(self, subject: Subject) -> None:
-        for repeated, dest, items, why in repetitions_before(self.subjects, subject):
-            Repeat(self.subjects.lifecycle(repeated), repeated, dest, self.execution, self.fail, dest, items, why).fire()
+        changed_machines.end_outdated_transition(self.subjects, subject)
+        for repetition in repetitions_before(self.subjects, subject):
+            self._repeat(repetition)
+
+    def _repeat(self, repetition: Repetition) -> None:
+        subject, dest, items, why, machine = repetition
+        repeat = Repeat(self.subjects.lifecycle(subject), subject, dest, self.execution, self.fail, dest, items, why)
+        if machine is not None:
+            repeat.context.machine = machine
+        repeat.fire()
+
+    def _use_todays_plan(self, advance: Advance) -> None:
+        """Gives the next transition of a machine the disk and the MAC address that the plan has now, unless it is too late for that."""
+        if advance.subject.state == changed_machines.INSTALLED:
+            if warning := changed_machines.warning_of_late_change(self.subjects, advance.subject):
+                self.say({"event": "note", "text": warning})
+        elif (change := changed_machines.changed_machine(self.subjects, advance.subject)) is not None:
+            self.say({"event": "note", "text": f"{change.why}."})
+            advance.context.machine = change.machine
 
     def _report_changed_method(self, subject: Subject) -> None:
         """A method that was changed in the plan takes effect when the subject is back at its first state. Until then the operator is told."""
@@ -304,8 +321,13 @@ class Transitions:
         """Runs the transition to `to_state`. Raises an error if it fails, after an automatic rollback if that is needed."""
         if to_state is None:
             raise Usage(f"{subject.id} is {subject.state}, and no state follows", hint="migrate status")
+        if to_state == changed_machines.INSTALLED and (repetition := changed_installation(self.subjects, subject)) is not None:
+            self._repeat(repetition)
+            return
         life = self.subjects.lifecycle(subject)
         advance = Advance(life, subject, to_state, self.execution, self.fail, goal)
+        if to_state != changed_machines.INSTALLED:
+            self._use_todays_plan(advance)
         if subject.state == life.prepared and (app := app_to_try(self.subjects, subject)) and not why_never_tried(self.subjects, subject):
             run = TrialRun(self.execution, subject.id, self.remove_trial, is_requested=False)
             advance = AdvanceAfterTrial(life, subject, to_state, self.execution, self.fail, goal, partial(try_before_downtime, run, app))

@@ -74,8 +74,8 @@ def look_at_k3s_disk(context: Context, node: Node) -> CheckResult:
         if context.migration.run_check("talos-runs-from-its-disk").verdict == "ok":
             return block("Talos has replaced K3s on its disk")
         return not_yet("its old system does not answer, so its disk may be erased").changed(values={RETRY_AFTER: 5.0})
-    for old in hardware_of(context, node).erased_disks:
-        if not any(_is_unchanged(old, disk) for disk in now.disks):
+    for old in hardware_of(context, node).disks:  # not only the one for Talos, which the plan can have changed since
+        if old.has_k3s and not any(_is_unchanged(old, disk) for disk in now.disks):
             return block(f"its old system no longer has {old}")
     if context.get(StopK3s(node.name).ref(context)).object is None:
         return block("its system has no K3s")

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
@@ -55,6 +57,11 @@ def named(disks: Sequence[Disk], node: Node, own: Mapping[str, Any] | None) -> l
     return found
 
 
+def _named_on_old_system(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> list[Disk]:
+    is_named = bool(node.install_disk or own)
+    return named([disk for disk in hardware.disks if is_named or not disk.is_kept], node, own)
+
+
 def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> list[Disk]:
     """The disks of the old system that the installation may erase."""
     if used := next((disk for disk in hardware.disks if disk.has_talos), None):
@@ -63,8 +70,7 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
             f"{used} of {node.name} has Talos already, so the Talos ISO would halt",
             fix=Fix(f"save what you need from it, then run on {node.name}", erase),
         )
-    is_named = bool(node.install_disk or own)
-    found = named([disk for disk in hardware.disks if is_named or not disk.is_kept], node, own)
+    found = _named_on_old_system(hardware, node, own)
     if kept := next((disk for disk in found if disk.is_kept), None):
         raise Blocked(f"Talos would erase {kept} of {node.name}, which an app keeps as its data disk", fix=_advice(hardware.disks, node))
     use_link = (
@@ -81,6 +87,48 @@ def chosen(hardware: Hardware, node: Node, own: Mapping[str, Any] | None) -> lis
                 why="give the disk a serial number, or disconnect the other disks until Talos is installed",
             )
     return found
+
+
+def has_changed(recorded: Hardware, node: Node, home: str) -> bool:
+    """Whether the plan no longer names the disk that was chosen. Another name of the same disk is no change."""
+    if not recorded.erased:
+        return False
+    try:
+        return _named_on_old_system(recorded, node, own_install(node, home)) != recorded.erased_disks
+    except Blocked:
+        return True
+
+
+def added(before: Sequence[Disk], now: Sequence[Disk]) -> list[Disk]:
+    """The disks that were connected after the old system was read. Each is named by its link, because /dev/sdb may have meant another one.
+
+    Two systems can identify one disk differently. So a disk with content is not new if one of its size is missing.
+    """
+    missing_sizes = {disk.size for disk in before if not _is_among(disk, now)}
+    unknown = (disk for disk in now if disk.lasting_name != disk.name and not _is_among(disk, before))
+    return [replace(disk, name=disk.lasting_name) for disk in unknown if not (disk.content and disk.size in missing_sizes)]
+
+
+def has_whole_k3s(old: Hardware, now: Sequence[Disk]) -> bool:
+    """Whether no installer has written to a disk of K3s. It would have left that disk empty, or with the partitions of Talos."""
+    untouched = [disk for disk in now if disk.content and not disk.has_talos]
+    return all(_is_among(disk, untouched) for disk in old.disks if disk.has_k3s)
+
+
+def refuse_other_disk_in_patches(disks: Sequence[Disk], erased: Sequence[Disk], node: Node, home: str) -> None:
+    """The operator's patches have the last word in a configuration, so they could lead Talos to a disk about which nobody was asked."""
+    patched: dict[str, Any] = {}
+    last_file = ""
+    for file in () if node.config else node.machine.patches:
+        for document in documents_in(Path(home) / file):
+            if values := {key: value for key in ("disk", "diskSelector") if (value := value_at(document, f"machine.install.{key}"))}:
+                patched |= values
+                last_file = file
+    with suppress(Blocked):
+        if not patched or named(disks, node, patched) == [*erased]:
+            return
+    fix = Fix(f"remove `disk` and `diskSelector` from `machine.install` in {last_file}. The plan chooses the disk")
+    raise Blocked(f"{last_file} could make Talos erase another disk of {node.name} than {_listed(erased)}", fix=fix)
 
 
 def found_again(old: Disk, before: Sequence[Disk], now: Sequence[Disk], node: Node) -> Disk:
@@ -122,6 +170,10 @@ def _identifiers(disk: Disk) -> set[str]:
     wwid = disk.wwid.strip().lower().removeprefix("0x").removeprefix("naa.").removeprefix("eui.")
     names = {f"serial {disk.serial}" if disk.serial else "", f"wwid {wwid}" if wwid.strip("0") else ""}
     return {*names, *(link for link in disk.links if link.startswith(_BY_ID))} - {""}
+
+
+def _is_among(disk: Disk, others: Collection[Disk]) -> bool:
+    return any(_identifiers(disk) & _identifiers(other) for other in others)
 
 
 def _identity(disk: Disk, disks: Collection[Disk]) -> set[str]:

@@ -10,6 +10,7 @@ from portkey_migrate.core.items import Confirm, Question
 from portkey_migrate.core.model import Cluster, MachineSettings, Node, NodeInventory, Plan
 from portkey_migrate.core.model.boards import board_of
 from portkey_migrate.core.model.hardware import Disk, Hardware
+from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.talos_settings import plan_problems
 from portkey_migrate.core.sizes import GIB
 from portkey_migrate.machines import recipes
@@ -130,3 +131,20 @@ def test_own_configuration_is_refused_until_it_keeps_the_domain(tmp_path):
     assert "registerWithFQDN: true" in talos_configuration_is_valid.run(context).fix
     file.write_text("machine: {type: controlplane, kubelet: {registerWithFQDN: true}}")
     assert talos_configuration_is_valid.run(context).verdict == "ok"
+
+
+@pytest.mark.parametrize(("board", "medium"), [("rpi_5", "microSD card"), ("rock64", "microSD card"), ("turingrk1", "NVMe or USB disk")])
+def test_questions_name_a_medium_from_which_the_board_starts(board, medium):
+    planned = node(board=board)
+    on_nvme = Hardware(disks=(Disk("/dev/nvme0n1", 500 * 10**9, has_k3s=True),))
+    result = boards.card_to_prepare(planned, plan_with(planned), on_nvme)
+    assert f"a new {medium} of at least 440 GB" in result.values[FOR_THE_QUESTION]
+    assert ("For a smaller card, set `disk`" in result.fix) == ("card" in medium)
+    assert "SSD" not in boards.card_to_prepare(planned, plan_with(planned), OLD).fix
+    (swap,) = recipes.start_in_maintenance(planned, NodeInventory("pi", "192.168.1.5", hardware=on_nvme))
+    assert f"Put in the {medium} with Talos" in swap.question
+    assert ("another MAC address" in swap.question) == (board != "rpi_5")
+
+
+def test_owner_of_a_compute_module_hears_of_its_emmc():
+    assert "eMMC" in boards.compare_model(node(), "Raspberry Pi Compute Module 5 Rev 1.0").values[FOR_THE_QUESTION]

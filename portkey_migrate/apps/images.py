@@ -145,7 +145,7 @@ class PinImages(TargetWorkloadStep):
         tags = _images_by_container(pod_spec(self.workload, context.get(original).object))
 
         def pinned(name: str, image: str) -> str:
-            return f"{image}@{digests[name]}" if name in digests and "@" not in image and image == tags.get(name) else image
+            return f"{image}@{digests[name]}" if name in digests and image == tags.get(name, "").partition("@")[0] else image
 
         return None if observed.object is None else changed_images(self.workload, observed.object, pinned)
 

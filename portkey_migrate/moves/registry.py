@@ -26,6 +26,7 @@ from portkey_migrate.apps.workloads import (
     host_paths,
     kernel,
     local_starts,
+    newer_builds,
     placeholders,
     running_app,
     scaling,
@@ -88,7 +89,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    start_obstacles, placeholders, local_starts, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
+    start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,

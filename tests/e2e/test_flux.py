@@ -5,6 +5,7 @@ import pytest
 from tests.e2e.case import CASES
 from tests.e2e.site.flux import API, Flux
 from tests.e2e.site.waiting import wait_for
+from tests.e2e.test_registry import build_after_a_restart, builds_of_notes
 from tests.e2e.test_vaultwarden import BACKUP, backups, snapshots
 
 __all__ = ["backups"]
@@ -43,6 +44,23 @@ def test_flux_does_not_start_an_app_on_k3s_while_it_runs_on_talos(case):
     assert case.served_by(URL) == "attic"
     assert is_applied(case.source)
     assert case.faults() == []
+
+
+def test_tag_from_git_does_not_bring_the_older_build_back_after_a_rollback(case, flux):
+    """No other test uses its tag, which the nodes remember."""
+    older = case.site.registry.move_tag("notes", "from-git", BUILD="older in Git")
+    flux.git.commit({"apps/notes/app.yaml": (CASES / "notes.yaml").read_text().replace("notes:1", "notes:from-git")})
+    wait_for("the older build on K3s", lambda: builds_of_notes(case.source) == [older])
+    case.init()
+    newer = case.site.registry.move_tag("notes", "from-git", BUILD="newer in Git")
+    case.migrate("advance app notes --to committed -y")
+    wait_for("the newer build on Talos", lambda: builds_of_notes(case.target) == [newer])
+
+    assert "K3s has pulled that tag again" in case.migrate("rollback app notes -y")
+
+    assert is_applied(case.source)
+    assert "@sha256" not in case.source.kubectl("get", "--namespace=notes", "deployment/notes", "--output=wide")
+    assert build_after_a_restart(case.source) == newer
 
 
 @pytest.mark.parametrize("app", ["vaultwarden"])

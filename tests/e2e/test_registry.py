@@ -142,6 +142,44 @@ def test_rollback_starts_the_newer_build_that_the_owner_has_pulled_on_talos(case
     assert digests(case.source) == [newer]
 
 
+def builds_of_notes(cluster):
+    """The digest of each Pod of the app `notes`; "" for one that is not ready."""
+    found = cluster.get("/api/v1/namespaces/notes/pods?labelSelector=app=notes")["items"]
+    statuses = (pod["status"].get("containerStatuses", [{}])[0] for pod in found)
+    return [status["imageID"].partition("@")[2] if status.get("ready") else "" for status in statuses]
+
+
+def build_after_a_restart(cluster):
+    cluster.kubectl("delete", "pod", "--namespace=notes", "--selector=app=notes")
+    wait_for("a new Pod", lambda: any(builds_of_notes(cluster)))
+    return builds_of_notes(cluster)[0]
+
+
+def test_newer_build_outlasts_a_restart_a_second_move_and_the_owners_manifest(case):
+    """Its policy is IfNotPresent. No other test uses its tag, which the nodes remember."""
+    image = "registry.example/notes:rebuilt"
+    manifest = (CASES / "notes.yaml").read_text().replace("registry.example/notes:1", image)
+    case.site.registry.move_tag("notes", "rebuilt", BUILD="older")
+    apply_as_helm_does(case.source, manifest)
+    case.source.wait_for_workloads("notes")
+    case.init()
+    case.use_printed_roles()
+    case.migrate("advance app notes --to committed -y")
+    newer = case.site.registry.move_tag("notes", "rebuilt", BUILD="newer")
+    case.target.kubectl("set", "image", "--namespace=notes", "deployment/notes", f"web={image}")
+    wait_for("the newer build on Talos", lambda: builds_of_notes(case.target) == [newer])
+    newest = case.site.registry.move_tag("notes", "rebuilt", BUILD="newest")
+
+    assert "keeps its digest until you set another image" in case.migrate("rollback app notes", answer=lambda _: "y")
+    assert build_after_a_restart(case.source) == newer
+
+    case.migrate("advance app notes --to protected -y")
+    assert builds_of_notes(case.target) == [newer]
+    assert "newer build" not in case.migrate("rollback app notes -y")
+    apply_as_helm_does(case.source, manifest)
+    wait_for("the build that the tag names now", lambda: builds_of_notes(case.source) == [newest])
+
+
 def test_dns_server_of_the_nodes_moves_and_returns(case):
     """The nodes ask at the address of K3s, so the registry has no name from each stop until the next start."""
     case.source.kubectl("apply", f"--filename={CASES / 'dns-pulls-through-itself.yaml'}")

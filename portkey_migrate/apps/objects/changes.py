@@ -6,17 +6,18 @@ Talos would start the app without such a change, so a check reports it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from copy import deepcopy
 from typing import Any
 
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.network.route_addresses import object_if_served
 from portkey_migrate.apps.objects.arrival import version_of
-from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.objects.copying import CopyObject, pins_images
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
-from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, workload_kind
+from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, containers_of, pod_spec, workload_kind
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
 from portkey_migrate.core.model.changes import ObjectKey
@@ -45,9 +46,22 @@ def changes_since_prepared(context: Context) -> list[str]:
         manifest = assignment.objects.get(key)
         if manifest is None:
             changes += [f"{key} was deleted"] if not has_copies or object_if_served(context, key.ref("target")) is not None else []
-        elif has_copies and version_of(key, manifest, inventory) != version and not _is_same_on_target(context, key):
+        elif has_copies and version not in _versions(key, manifest, inventory) and not _is_same_on_target(context, key):
             changes.append(f"{key} was changed")
     return [*changes, *scaled(inventory, assignment.objects)]
+
+
+def _versions(key: ObjectKey, manifest: Mapping[str, Any], inventory: AppInventory) -> Iterator[str]:
+    """The version of an object, and that without the digests that a rollback has left in it. `images-are-equal` compares those."""
+    yield version_of(key, manifest, inventory)
+    tags = next((member.tagged_images for member in inventory.members if member.ref("") == key.ref("")), ())
+    if tags and pins_images(inventory):
+        unpinned = deepcopy(manifest)
+        containers: list[Any] = [*containers_of(pod_spec(key.kind, unpinned))]
+        for container in containers:
+            if (tag := container["image"].partition("@")[0]) in tags:
+                container["image"] = tag
+        yield version_of(key, unpinned, inventory)
 
 
 def _would_move(key: ObjectKey) -> bool:

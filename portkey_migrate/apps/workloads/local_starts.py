@@ -1,6 +1,7 @@
 """Lets an app start in a downtime without a registry, which can be down. While the home's DNS server moves, its name does not resolve.
 
 For this one start, a workload names the images that its nodes have. Then it gets its own template back, and keeps its Pods.
+Only the digest of a newer build can stay (`newer_builds.py`).
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from typing import Any
 from portkey_migrate.apps.images import running_tags
 from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
+from portkey_migrate.apps.workloads.newer_builds import DIGESTS, is_deployed_by_gitops, newer_builds, what_stays
 from portkey_migrate.apps.workloads.placeholder_pods import NODES_WITH_IMAGES
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -20,13 +22,12 @@ from portkey_migrate.core.cluster.workloads import BUILT_IN, OWNERS, containers_
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, warn
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, CheckResult, ok, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of, template
 from portkey_migrate.systems.kube.template import IMAGES, KEY, LOCAL, OWN, REPLACEMENTS, WORKLOAD
 
-_DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
 #: The checks that have seen which nodes have the images.
 _RECORDED_BY = {"source": "starts-need-no-registry", "target": "target-can-run-the-pods"}
 
@@ -70,7 +71,7 @@ class UseLocalImages(_OfTemplate):
         if observed.object is None or found == {IMAGES: LOCAL}:
             return Change(self.ref(context), found, found)
         spec = own_template(observed.object[WORKLOAD]["spec"]["template"])["spec"]
-        replaced = [list(replacement) for replacement in replacements(spec, self._digests(context), self._nodes(context))]
+        replaced = [list(replacement) for replacement in replacements(spec, self._digests(context), self._nodes(context), self._lasting(context))]
         if not replaced:
             return Change(self.ref(context), found, found)
         change = Change(self.ref(context), found, self.desired(observed, context), {REPLACEMENTS: replaced, KEY: context.key})
@@ -98,12 +99,21 @@ class UseLocalImages(_OfTemplate):
 
     def _digests(self, context: Context) -> dict[str, str]:
         """If Talos has pulled a newer build since the move, the data can need that one."""
-        digests = dict(self._recorded(context, _DIGESTS) or {})
-        has_moved = self.side == "source" and context.migration.reached(context.subject, "protected")
-        if has_moved and self.before == "pull" and "target" in context.identity and pins_images(inventory_of(context)):
+        digests = dict(self._recorded(context, DIGESTS) or {})
+        if self._follows_talos(context):
             with suppress(Unreachable):
                 digests |= running_tags(context, self._key.ref("target"))
         return digests
+
+    def _follows_talos(self, context: Context) -> bool:
+        has_moved = self.side == "source" and context.migration.reached(context.subject, "protected")
+        return has_moved and self.before == "pull" and "target" in context.identity and pins_images(inventory_of(context))
+
+    def _lasting(self, context: Context) -> list[str]:
+        """The images that keep the digest of a newer build. GitOps would restart the app to take it away."""
+        if not self._follows_talos(context) or is_deployed_by_gitops(context):
+            return []
+        return [build.image for build in newer_builds(context, "target") if build.workload == self._key]
 
     def _nodes(self, context: Context) -> list[str]:
         """The nodes to prefer; none if the scheduler has no other choice."""
@@ -133,7 +143,9 @@ class RestoreOwnImages(_OfTemplate):
         return None if observed.object is None else {IMAGES: OWN}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return ok() if change.is_noop else super().verify(change, context)
+        result = ok() if change.is_noop else super().verify(change, context)
+        text = what_stays(context, self._key) if result.passes and self.side == "source" else ""
+        return warn(text, **{LEFTOVER: str(self._key)}) if text else result
 
 
 @check(
@@ -145,13 +157,13 @@ class RestoreOwnImages(_OfTemplate):
 )
 def starts_need_no_registry(context: Context) -> CheckResult:
     """No Pod that an operator creates for the app pulls at each start. The journal records the images and nodes of the others, for a rollback."""
-    values: dict[str, Any] = {_DIGESTS: {}, NODES_WITH_IMAGES: {}, "cluster": "source"}
+    values: dict[str, Any] = {DIGESTS: {}, NODES_WITH_IMAGES: {}, "cluster": "source"}
     pulling = []
     for member in inventory_of(context).members:
         pods = context.pods(member.ref("source"))
         if member.kind in OWNERS:
             key = str(ObjectKey(member.kind, member.namespace, member.name))
-            values[_DIGESTS][key] = running_tags(context, member.ref("source"))
+            values[DIGESTS][key] = running_tags(context, member.ref("source"))
             values[NODES_WITH_IMAGES][key] = nodes_of(pods)
         elif member.kind not in BUILT_IN and any(map(_always_pulls, pods)):
             pulling.append(f"{member.kind} {member.name}")

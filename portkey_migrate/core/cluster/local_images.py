@@ -6,7 +6,7 @@ An annotation of the template has each replaced value. So the owner's template c
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import deepcopy
 from typing import Any, NamedTuple
 
@@ -28,17 +28,27 @@ class Replacement(NamedTuple):
     local: Any
 
 
-def replacements(spec: Mapping[str, Any], digests: Mapping[str, str], nodes: Sequence[str]) -> Iterator[Replacement]:
-    """`digests`: by image with a tag, the digest to start. `nodes`: those that have the images."""
+def replacements(spec: Mapping[str, Any], digests: Mapping[str, str], nodes: Sequence[str], lasting: Collection[str] = ()) -> Iterator[Replacement]:
+    """`digests`: by image with a tag, the digest to start. `nodes`: those that have the images. `lasting`: the images that keep it."""
     for container in containers_of(spec):
         image = container.get("image", "")
         policy = container.get("imagePullPolicy")
         if policy == "Always":
             yield Replacement(container["name"], "imagePullPolicy", policy, "IfNotPresent")
-        if policy != "Never" and "@" not in image and image in digests:
+        tag = image.partition("@")[0]
+        if image in lasting and tag in digests and keeps_old_build(container):
+            pinned = f"{tag}@{digests[tag]}"
+            yield Replacement(container["name"], "image", pinned, pinned)
+        elif policy != "Never" and "@" not in image and image in digests:
             yield Replacement(container["name"], "image", image, f"{image}@{digests[image]}")
     if nodes:
         yield Replacement("", "affinity", spec.get("affinity"), _preferring(spec.get("affinity") or {}, nodes))
+
+
+def keeps_old_build(container: Mapping[str, Any]) -> bool:
+    """Whether a container would start the build of a registry that its node has, also if its tag names a newer one by now."""
+    policy = container.get("imagePullPolicy")
+    return policy != "Never" and (policy != "Always" or "@" in container["image"])
 
 
 def _preferring(affinity: dict[str, Any], nodes: Sequence[str]) -> dict[str, Any]:

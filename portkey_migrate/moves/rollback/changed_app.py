@@ -9,10 +9,13 @@ from datetime import datetime
 
 from portkey_migrate.apps.objects.carrying import KeepSetting
 from portkey_migrate.apps.platform.platforms import clusters_of
+from portkey_migrate.apps.workloads.newer_builds import NewerBuild, forecast, is_unprotected, newer_builds, pulls_of_tags
+from portkey_migrate.apps.workloads.placeholders import EndPlaceholder
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import identifying_fields
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.events import EventHandler
+from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import guard_file
 from portkey_migrate.journal.rows import NewRow, Subject
 from portkey_migrate.moves import stored_items
@@ -37,6 +40,8 @@ class ChangedApp:
     def __post_init__(self) -> None:
         self._deletes = self.to_state == self.life.first
         self._found: list[Difference] | None = None
+        self._builds: list[NewerBuild] = []
+        self._pulls: list[Step] = []
 
     def warning(self, carried: Sequence[str] | None = None) -> str:
         """Compares, and prints what it has not printed before. Returns what needs the name of the plan; "" if nothing does.
@@ -68,7 +73,26 @@ class ChangedApp:
         loss = f"this deletes {name} on Talos, with" if self._deletes else f"{name} {'at first ' if has_gitops else ''}starts on K3s without"
         asks = any(change.remedy and not change.lacks_permission for change in new)
         warning = f"Warning: {loss} the changes in the warnings above." if asks else ""
+        if not self._deletes and carried is None:
+            warning = f"{warning} {self._announce_newer_builds(context)}".strip()
         return f"{self._update(new) if earlier is None and not self._deletes else ''} {warning}".strip()
+
+    def _announce_newer_builds(self, context: Context) -> str:
+        """Prints the builds that it has not printed before. Returns a warning if only the operator can keep one of them running."""
+        builds = newer_builds(context, "target")
+        new = [build for build in builds if build not in self._builds]
+        self._builds = builds
+        self._pulls = pulls_of_tags(context, builds)
+        for build in new:
+            self.say({"event": "note", "text": forecast(context, build)})
+        is_at_risk = any(is_unprotected(context, build) for build in new)
+        return "Warning: without the digest above, K3s runs an older build on the newer data." if is_at_risk else ""
+
+    def _with_pulls(self, rows: Sequence[NewRow]) -> list[NewRow]:
+        """The tags are pulled after the other images, while Talos still serves."""
+        pulls = [NewRow(step.name, stored_items.to_data(step)) for step in self._pulls]
+        place = max((n + 1 for n, row in enumerate(rows) if row.name.startswith(f"{EndPlaceholder.kind}-again:source/")), default=0)
+        return [*rows[:place], *pulls, *rows[place:]]
 
     def _compare(self, record: Record, context: Context) -> list[Difference]:
         """A rollback must be possible while Talos does not answer."""
@@ -100,6 +124,7 @@ class ChangedApp:
         """The rows of the rollback after the latest `warning`. Old values are kept before the downtime, and new ones follow the data."""
         if self._deletes and self._found is not None:
             return [*map(_with_any_values, rows)]
+        rows = self._with_pulls(rows)
         steps = [change.carry for change in self._found or () if change.carry is not None]
         added = [NewRow(step.name, stored_items.to_data(step)) for step in (*(KeepSetting(*astuple(step)) for step in steps), *steps)]
         start = next((n for n, row in enumerate(rows) if row.item.get("effect") in ("allows-starts:source", "starts:source")), 0)

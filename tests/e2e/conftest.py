@@ -11,7 +11,7 @@ from portkey_migrate.commands.rehearsal import sampling
 from tests.e2e import selection
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
-from tests.e2e.site import cilium, hardware, policies, traefik
+from tests.e2e.site import cilium, hardware, policies, roomy_disk, traefik
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
@@ -49,9 +49,13 @@ def pytest_runtest_teardown(item, nextitem):
 def site(tmp_path_factory, request):
     if not is_private_network():
         pytest.exit("These tests change the network, so they run only in one of their own. Next: tests/e2e/run", returncode=2)
-    site = Site(tmp_path_factory.mktemp("site"))
+    root = tmp_path_factory.mktemp("site")
+    roomy_disk.mount_if_needed(root)
+    site = Site(root)
     yield site
     site.close()
+    if request.session.testsfailed:
+        roomy_disk.keep_logs_of_pods(root)
     # The disks of the machines are large. The logs stay, in case a test has failed.
     for folder in site.folder.iterdir():
         if folder != site.logs and not request.session.testsfailed:

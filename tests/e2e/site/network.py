@@ -169,7 +169,7 @@ class Site:
 
     def __init__(self, folder):
         self.folder, self.logs = folder, folder / "logs"
-        self.logs.mkdir()
+        self.logs.mkdir(exist_ok=True)
         self.first_kernel_settings = kernel_settings()
         self.computer = Host("computer", COMPUTER, folder / "computer", self.logs)
         self._machines, self._servers, self._names = [], [], {}

@@ -85,7 +85,7 @@ def assert_that_a_broken_app_stops_the_evening(home):
 
 def assert_that_no_trial_fills_the_disk(home, disk):
     usage = shutil.disk_usage(disk)
-    (disk / "ballast").write_bytes(bytes(usage.free - usage.total // 10))
+    (disk / "ballast").write_bytes(bytes(usage.free - usage.total * 18 // 100))
     assert "With a smaller `--copy-up-to`" in home.do("try app diary", status=3)
     assert "was empty" in home.do("try app diary --copy-up-to 0")
     (disk / "ballast").unlink()

@@ -15,6 +15,7 @@ from tests.e2e.judge.users import ask
 from tests.e2e.shared_home import NOT_CALLED, start_users_of
 from tests.e2e.site import cilium
 from tests.e2e.site.waiting import wait_for
+from tests.e2e.test_copies import MIB, SmallDisk
 
 with_policies = pytest.mark.skipif(cilium.NETWORK == "kube-proxy", reason="nothing enforces NetworkPolicies")
 
@@ -112,6 +113,62 @@ def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
     assert "did not work in its last trial" in case.migrate("advance app notes --no-input", status=2)
     wait_for("the end of the volumes", lambda: leftovers(case) == before)
     assert case.faults() == []
+
+
+@pytest.fixture
+def small_disk(case):
+    disk = SmallDisk(case.target, 90)
+    yield disk
+    disk.remove()
+
+
+@pytest.mark.usefixtures("enforced_policies")
+def test_trial_leaves_the_reserve_of_talos_and_the_app_moves_without_it(case, small_disk):
+    """The real copies take 40 MiB. Either throwaway copy would leave the reserve, but not both."""
+    claim = {
+        "metadata": {"name": "more", "namespace": "notes"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+    }
+    grows_in_a_trial = "(! grep -q pm-try /etc/resolv.conf || [ ! -e /more/film ] || head -c 20M /dev/zero >/more/cache)"
+    deploy_like_notes(
+        case,
+        "notes",
+        starting_only_if(grows_in_a_trial),
+        ("apiVersion: apps/v1", f"{json.dumps({'apiVersion': 'v1', 'kind': 'PersistentVolumeClaim', **claim})}\n---\napiVersion: apps/v1"),
+        ("volumeMounts: [", "volumeMounts: [{name: more, mountPath: /more}, "),
+        ("volumes: [", "volumes: [{name: more, persistentVolumeClaim: {claimName: more}}, "),
+    )
+    case.start_users()
+    for name in ("notes", "more"):
+        (case.source.volume_folder("notes", name) / "film").write_bytes(b"x" * 20 * MIB)
+    case.init(trials=True)
+    case.migrate("advance app notes -y")
+
+    assert "With a smaller `--copy-up-to`" in case.migrate("try app notes", status=3, answer=lambda _: "y")
+    assert "was empty" in case.migrate("try app notes -y --copy-up-to 1Mi")
+
+    small_disk.resize(115)
+    assert re.search(r"node cellar has \d+ MiB free on the disk of its volumes", case.migrate("try app notes -y", status=3))
+
+    assert case.json("advance app notes -y")["trial"]["result"] == "not-tried"
+    assert case.served_by("http://notes.home.arpa/") == "cellar"
+    assert case.faults() == []
+
+
+def test_copy_whose_image_is_never_pulled_ends_the_trial(case):
+    case.source.kubectl("apply", f"--filename={CASES / 'notes.yaml'}")
+    case.source.wait_for_workloads("notes")
+    case.init()
+    case.migrate("advance app notes -y")
+    before = leftovers(case)
+    case.edit("migration.yaml", {"helper-images": {"copy": "docker.io/library/python:on-no-node"}})
+    case.site.registry.switch_off()
+
+    refusal = case.migrate("try app notes -y", status=3)
+
+    assert re.search(r"cannot be tried: .*pm-copy-.*(ErrImagePull|ImagePullBackOff)", refusal)
+    assert "migrate advance app notes" in refusal
+    wait_for("the end of the trial", lambda: leftovers(case) == before)
 
 
 @contextmanager

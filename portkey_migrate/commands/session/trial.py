@@ -17,7 +17,7 @@ from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
 from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
 from portkey_migrate.moves.trial.draft import Draft
-from portkey_migrate.moves.trial.on_k3s import LIFETIME
+from portkey_migrate.moves.trial.pods import LIFETIME
 from portkey_migrate.moves.triggers.forward import refuse_incomplete_rollback
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -69,8 +69,7 @@ class Trial:
         details = self.subjects.journal.latest_trials()[self.app].document()
         details |= {"namespace": namespace, "kept": forwards is not None, "portForward": forwards or []}
         is_on_k3s = judged.draft.side == "source"
-        how_long = f" for {duration(LIFETIME)}" if is_on_k3s else ""
-        goes_on = f"It goes on running{how_long} in the namespace {namespace}. What you change in it is thrown away."
+        goes_on = f"It goes on running for {duration(LIFETIME)} in the namespace {namespace}. What you change in it is thrown away."
         state = self._run.state_afterwards if forwards is None else goes_on
         kept = [
             *(f"To look at it: `{command}`" for command in forwards or ()),

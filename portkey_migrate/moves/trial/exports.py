@@ -11,22 +11,32 @@ from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, EXPORT_IMAGE, help
 from portkey_migrate.core.model import Change, Fields
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.sizes import mebibytes
-from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
+from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job, left_by
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, TryRestore, snapshot_of
 from portkey_migrate.moves.trial.pods import probe_container
-from portkey_migrate.moves.trial.probe import RESERVE
 from portkey_migrate.moves.trial.steps import TrialStep
-from portkey_migrate.moves.trial.volumes import restore_job
+from portkey_migrate.moves.trial.volumes import SMALLER_COPY, restore_job
+from portkey_migrate.moves.trial.waits import TO_END, unless_never_ended, unless_never_started
 
 _BLOCK = 4096  # bytes that a file can take beyond its size
 _FOLDER = "/volume"
+
+
+class ExportForTrial(BackUpVolume):
+    """Exports a volume again. It has the name of any other export, by which later steps find its result."""
+
+    kind = "trial-export"
+    name_format = BackUpVolume.name_format.replace("{kind}", BackUpVolume.kind)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return unless_never_started(super().verify(change, context), context, [self._job.pod])
 
 
 class MeasureRoom(TrialStep):
     """Measures the disk of a new claim before it is filled. local-path does not limit a volume, and the live apps have the same disk."""
 
     kind = "trial-room"
-    timeout = 5 * PATIENCE  # its node may have to pull the image
+    timeout = 5 * PATIENCE  # `while_silent` ends it
     namespace: str  # of the app's claim
     claim: str
     place: Fields
@@ -41,13 +51,15 @@ class MeasureRoom(TrialStep):
         report = self.report_of(context, self.object)
         if not report:
             return self.while_silent(context, self.object)
+        if shortage := self.shortage_in(context, self.object, report):
+            return shortage
         exported = context.results[BackUpVolume(self.namespace, self.claim, FOR_A_TRIAL).name].values
         needed = exported["bytes"] + _BLOCK * exported["files"]
         if needed <= report["spare"]:
             return ok(f"{mebibytes(needed)} of {mebibytes(report['spare'])}")
         return block(
-            f"a copy of claim {self.claim} needs {mebibytes(needed)}, and K3s can spare {mebibytes(max(report['spare'], 0))}, "
-            f"because {RESERVE:.0%} of its disk stay free for the live apps. With a smaller `--copy-up-to`, the volume starts empty"
+            f"a copy of claim {self.claim} needs {mebibytes(needed)}, and K3s can spare {mebibytes(max(report['spare'], 0))} "
+            f"beside the reserve for the live apps. {SMALLER_COPY}"
         )
 
 
@@ -67,12 +79,19 @@ class RestoreForTrial(TryRestore):
         snapshot = snapshot_of(context, Job(self.namespace, self.claim, BACKUP, self.copy))
         return {"snapshot": snapshot, "image": helper_image(context, EXPORT_IMAGE), "place": self.place}
 
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return unless_never_started(super().verify(change, context), context, [self._job.pod])
+
 
 class EndTrialRestore(EndExport):
     """Deletes the Pod of restic and the password of the exports from the namespace of a trial."""
 
     kind = "end-trial-restore"
     name_format = "{kind}:{claim}"
+    timeout = 2 * TO_END
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return unless_never_ended(super().verify(change, context), context, (ref for ref in left_by(change.ref) if ref.kind == "Pod"))
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         return any(name.startswith(f"{RestoreForTrial.kind}:") for name in recorded_changes)

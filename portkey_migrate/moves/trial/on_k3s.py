@@ -14,9 +14,6 @@ from portkey_migrate.core.model.changes import unflatten
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.moves.trial.pods import AppPod
 
-#: Seconds after which the kubelet ends the app's Pods, so that a kept or interrupted trial does not burden the live apps for days.
-LIFETIME = 2 * 3600
-
 
 def for_nodes_of_k3s(context: Context) -> Context:
     """The context of an app, in which a copy names neither the nodes of Talos nor the files of the time zone that only Talos will have."""
@@ -34,7 +31,6 @@ def beside_live_app(pod: AppPod) -> AppPod:
     With requests of 0, it is also among the first that the kernel ends if memory runs out.
     """
     spec = deepcopy(dict(pod.spec))
-    spec["activeDeadlineSeconds"] = LIFETIME
     (spec.get("affinity") or {}).pop("podAntiAffinity", None)
     containers: list[Any] = [*containers_of(spec)]
     for holder in (spec, *containers):

@@ -6,6 +6,7 @@ They have no workload. So a refusal reaches `migrate` itself, and no controller 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from importlib.resources import files
@@ -13,9 +14,12 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, is_device_folder
 from portkey_migrate.core.model import Member, value_at
+from portkey_migrate.data.copy.volume_copy import program_files, reserve
 
 PROBE = "pm-probe"  # the name of each container that runs `probe.py`
 POD_NAME = "statefulset.kubernetes.io/pod-name"  # a label
+#: Seconds after which the kubelet ends the app's Pods, so that a kept or interrupted trial does not burden the live apps for days.
+LIFETIME = 2 * 3600
 _NOBODY = 65534
 #: The sources of volumes that hold nothing from outside the namespace. Any other one is replaced, also one that Kubernetes adds later.
 _CONTAINED = ("emptyDir", "configMap", "secret", "downwardAPI", "projected", "image")
@@ -63,6 +67,7 @@ def contained(pod: AppPod, copies: Mapping[str, str]) -> AppPod:
     """The Pod as the trial runs it. `copies`: by claim of the app, the claim with its copy, or "" for an empty folder."""
     spec = {key: deepcopy(value) for key, value in pod.spec.items() if key not in _LEFT_OUT}
     spec["terminationGracePeriodSeconds"] = 1  # with 0, the API server would forget the Pod while it still runs
+    spec["activeDeadlineSeconds"] = LIFETIME
     (spec.get("nodeSelector") or {}).pop(STOPPED_LABEL, None)
     dns = spec.setdefault("dnsConfig", {})
     # The short name of another app's Service has to lead somewhere, or the probe would not see that the app needs it.
@@ -119,15 +124,14 @@ def probe_container(image: str, command: str, settings: Mapping[str, Any]) -> di
     return {"name": PROBE, "image": image, "command": _command(command, settings), "securityContext": rights}
 
 
-def behind_probe(spec: Mapping[str, Any], image: str, settings: Mapping[str, Any], *, shares_node: bool = False) -> dict[str, Any]:
+def behind_probe(spec: Mapping[str, Any], image: str, settings: Mapping[str, Any]) -> dict[str, Any]:
     """A Pod whose own containers start only when it is cut off. A policy can reach a new Pod late, or one node not at all.
 
-    `shares_node`: with the live apps, so the probe also watches the memory and the disks.
+    The probe mounts each claim, to watch its disk.
     """
-    claims = [volume["name"] for volume in spec.get("volumes", ()) if shares_node and "persistentVolumeClaim" in volume]
+    claims = [volume["name"] for volume in spec.get("volumes", ()) if "persistentVolumeClaim" in volume]
     mounts = [{"name": name, "mountPath": f"/volumes/{name}", "readOnly": True} for name in claims]
-    if shares_node:
-        settings = {**settings, "shared": ["/", *(mount["mountPath"] for mount in mounts)]}
+    settings = {**settings, "volumes": [mount["mountPath"] for mount in mounts]}
     hold = {"exec": {"command": _command("hold", {})}, "periodSeconds": 1, "timeoutSeconds": 120}
     sidecar = {**probe_container(image, "watch", settings), "restartPolicy": "Always", "startupProbe": hold, "volumeMounts": mounts}
     return {**spec, "initContainers": [sidecar, *spec.get("initContainers", ())]}
@@ -135,4 +139,5 @@ def behind_probe(spec: Mapping[str, Any], image: str, settings: Mapping[str, Any
 
 def _command(command: str, settings: Mapping[str, Any]) -> list[str]:
     program = files(__package__).joinpath("probe.py").read_text(encoding="utf-8")
+    program = re.sub(rf"(?m)^from {reserve.__name__} import .*$", lambda _: program_files()["reserve.py"], program)
     return ["python3", "-c", program, command, json.dumps(settings).replace("$", "$$")]  # the kubelet replaces $(NAME)

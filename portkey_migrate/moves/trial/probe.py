@@ -1,6 +1,7 @@
 """The program that looks at a trial from inside. It runs in Pods as `python3 -c TEXT COMMAND SETTINGS`, and prints a JSON object on each line.
 
-It needs only the standard library. `SETTINGS` is a JSON object with the arguments of the function `COMMAND`.
+It needs only the standard library, because `pods.py` puts the text of `reserve.py` in the place of its import.
+`SETTINGS` is a JSON object with the arguments of the function `COMMAND`.
 """
 
 from __future__ import annotations
@@ -8,7 +9,6 @@ from __future__ import annotations
 import http.client
 import ipaddress
 import json
-import shutil
 import signal
 import socket
 import ssl
@@ -21,13 +21,13 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
+from portkey_migrate.data.copy.volume_copy.reserve import shortage, spare_bytes
+
 _CUT_OFF = Path("/tmp/cut-off")  # noqa: S108 (of its own container, so a restart has to prove it again)
 _SYN_SENT = "02"  # the state of a TCP connection whose peer has not answered
 _MOST_CALLS = 200  # an app can scan a whole network
 _ATTEMPTS = ("Tcp:ActiveOpens", "Udp:OutDatagrams", "Udp6OutDatagrams", "Icmp:OutEchos")  # counters of the kernel
 _TIMEOUT = 5.0  # seconds for an answer of the app
-RESERVE = 0.1  # the part of a disk that a trial on K3s leaves free. At half of it, K3s evicts Pods
-_MEMORY_RESERVE = 0.05
 
 
 def _say(**fields: object) -> None:
@@ -83,19 +83,6 @@ def rejections() -> int:
     return _counted("Icmp:InDestUnreachs", "Icmp6InDestUnreachs")
 
 
-def spare_bytes(folder: str) -> int:
-    disk = shutil.disk_usage(folder)
-    return int(disk.free - RESERVE * disk.total)
-
-
-def shortage(folders: Sequence[str]) -> str:
-    """What the node has too little of for both a trial and its live apps; "" if nothing."""
-    if any(spare_bytes(folder) < 0 for folder in folders):
-        return f"less than {RESERVE:.0%} of a disk"
-    memory = {words[0]: int(words[1]) for words in map(str.split, Path("/proc/meminfo").read_text(encoding="ascii").splitlines())}
-    return f"less than {_MEMORY_RESERVE:.0%} of its memory" if memory["MemAvailable:"] < _MEMORY_RESERVE * memory["MemTotal:"] else ""
-
-
 def answer_at(address: str, path: str, headers: Mapping[str, str]) -> dict[str, Any]:
     """The `status` of a request, and the `error` if there is none. Without a `path`, a connection counts as 200."""
     if not path:
@@ -129,14 +116,14 @@ def reach(outside: list[str], dns: str) -> None:
 
 
 def measure(folder: str) -> None:
-    """Says how many bytes a copy may take."""
-    _say(spare=spare_bytes(folder))
+    """Says how many bytes a copy may take, and what the node lacks even without one."""
+    _say(spare=spare_bytes(folder), shortage=shortage())
 
 
-def watch(outside: list[str], dns: str, shared: Sequence[str] = ()) -> None:
+def watch(outside: list[str], dns: str, volumes: Sequence[str]) -> None:
     """Lets the app in this Pod start once it is cut off, and then says whom it tries to call. It is `silent` until its first attempt.
 
-    `shared`: folders on the disks of the live apps, if the trial runs beside them.
+    It also reports a `shortage` on its node, or on the disks of the folders `volumes`.
     """
     while not is_cut_off(outside, dns):
         time.sleep(1)  # nothing tells a Pod when a policy has reached it
@@ -152,7 +139,7 @@ def watch(outside: list[str], dns: str, shared: Sequence[str] = ()) -> None:
             "calls": sorted(calls),
             "silent": 0 < attempts_of_proof == attempts(),
             "rejected": 0 < rejections_of_proof < rejections(),  # the proof shows whether this network rejects what a policy refuses
-            "shortage": said.get("shortage") or (shortage(shared) if shared else ""),
+            "shortage": said.get("shortage") or shortage(volumes),
         }
         if report != said:
             if not report["shortage"]:

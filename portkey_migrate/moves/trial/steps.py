@@ -7,6 +7,7 @@ from dataclasses import asdict, field
 from datetime import datetime
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.assignment.references import settings_of
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.copying import copy_of
 from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, failure_of_pod, placed
@@ -22,12 +23,13 @@ from portkey_migrate.core.model.answers import Answer
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.model.trials import JUDGING_STEP, PASSED, tried_app
 from portkey_migrate.core.steps import OnRollback, Step
-from portkey_migrate.core.text import listed, shell_word
+from portkey_migrate.core.text import duration, listed, shell_word
 from portkey_migrate.moves.trial.calls import calls_outside
 from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
 from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
 from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
+from portkey_migrate.moves.trial.waits import TO_END, TO_START, given_up, named, unless_never_ended
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
@@ -96,6 +98,8 @@ class TrialStep(Step):
     def report_of(self, context: Context, pod: str) -> Mapping[str, Any]:
         """The last line of the probe in a Pod; {} if there is none."""
         records = kube_of(context, self.side).log_records(namespace=self.trial, pod=pod, container=PROBE, lines=2)["records"]
+        if records:
+            context.observations.pop(f"silent:{pod}", None)
         return records[-1] if records else {}
 
     def while_silent(self, context: Context, name: str) -> CheckResult:
@@ -103,8 +107,17 @@ class TrialStep(Step):
         ref = Ref(self.side, "Pod", self.trial, name)
         pod = context.get(ref).object
         if pod is None or failure_of_pod(pod).text:
-            return block(f"the Pod {name} of `migrate` {failure_of_pod(pod).text or 'was deleted'}")
-        return not_yet(explain(context, ref, [pod])[0] or f"the Pod {name} of `migrate` has not reported yet", **_EACH_SECOND)
+            return block(f"{named(ref)} {failure_of_pod(pod).text or 'was deleted'}")
+        if context.seconds_since(f"silent:{name}") > TO_START:
+            return given_up(context, ref, f"has not reported in {duration(TO_START)}")
+        return not_yet(f"Pod {name}: {explain(context, ref, [pod])[0] or 'it has not reported yet'}", **_EACH_SECOND)
+
+    def shortage_in(self, context: Context, pod: str, report: Mapping[str, Any]) -> CheckResult | None:
+        """A block if the probe in a Pod has found less than the reserve of the live apps."""
+        if not report.get("shortage"):
+            return None
+        node = value_at(context.get(Ref(self.side, "Pod", self.trial, pod)).object, "spec.nodeName")
+        return block(f"node {node} has {report['shortage']}")
 
 
 class MakeTrialObject(TrialStep):
@@ -145,8 +158,13 @@ class RemoveFromTrial(TrialStep):
         return any((change.ref.kind, change.ref.name) == (self.object_kind, self.object) for change in recorded_changes.values())
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        watch = Ref(self.side, self.object_kind, self.trial, "")
-        return not_yet(f"{self.object_kind} {self.object} has not ended", watch) if context.exists(change.ref) else ok("deleted")
+        if not context.exists(change.ref):
+            return ok("deleted")
+        waiting = not_yet(f"{self.object_kind} {self.object} has not ended", Ref(self.side, self.object_kind, self.trial, ""))
+        if self.object_kind == "Pod":
+            return unless_never_ended(waiting, context, [change.ref])
+        is_late = context.seconds_since(f"ending:{change.ref}") > TO_END  # a claim runs nothing, so it must not keep the app from moving
+        return warn(f"{named(change.ref)} is still being deleted") if is_late else waiting
 
 
 # ---- the proof ----
@@ -156,7 +174,7 @@ class StartProver(TrialStep):
     """Starts the probe before there is a policy. An address that it never reaches would prove nothing later."""
 
     kind = "trial-prover"
-    timeout = 5 * PATIENCE  # its node may have to pull the image
+    timeout = 5 * PATIENCE  # `while_silent` ends it
     isolation: Isolation
 
     def sent_only(self, context: Context) -> Fields:
@@ -227,7 +245,7 @@ class StartTrialPod(TrialStep):
         addresses[ITSELF] = "127.0.0.1"
         aliases = [{"ip": addresses[own], "hostnames": [name, f"{name}.svc", f"{name}.svc.cluster.local"]} for name, own in self.names.items()]
         spec = {**self.spec, "hostAliases": [*self.spec.get("hostAliases", ()), *aliases]}
-        spec = behind_probe(spec, helper_image(context, COPY_IMAGE), self.isolation.settings, shares_node=self.side == "source")
+        spec = behind_probe(spec, helper_image(context, COPY_IMAGE), self.isolation.settings)
         return {"metadata.labels": self.labels, "spec": spec, **self._owner(context)}
 
     def _owner(self, context: Context) -> Fields:
@@ -258,23 +276,34 @@ class JudgeTrial(TrialStep):
         return _probe_pod(context, "ask", {"requests": {place: expected.request for place, expected in self.places.items()}})
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        seconds = context.seconds_since(f"began:{self.name}")
         pods = {name: pod for pod in context.list(self.side, "Pod", self.trial) if (name := pod["metadata"]["name"]) in self.pods}
         if missing := [name for name in self.pods if name not in pods]:
             return block(f"Pod {missing[0]} was deleted")
-        if no_room := _lack_of_room(context, self.side, pods):
-            return no_room
         reports = {name: self.report_of(context, name) for name in (*pods, ASKER)}
         for name, report in reports.items():
-            if danger := _leak(context, self.side, self.isolation, f"Pod {name}", report) or _shortage(name, report):
+            if danger := self.shortage_in(context, name, report) or _leak(context, self.side, self.isolation, f"Pod {name}", report):
                 return danger
-            if not report and (name == ASKER or is_ready(pods[name])):  # its calls or the answers are unknown
-                silence = self.while_silent(context, name)
-                return silence.changed(verdict="block") if seconds > self.patience else silence
+        return _lack_of_room(context, self.side, pods) or self._judge(context, pods, reports)
+
+    def _judge(self, context: Context, pods: Mapping[str, Pod], reports: Mapping[str, Mapping[str, Any]]) -> CheckResult:
+        for name, pod in pods.items():
+            if not reports[name] and not self._mounts_missing_setting(context, pod):  # it waits for a claim or an image of the trial
+                return self.while_silent(context, name)
+        seconds = context.seconds_since(f"began:{self.name}")
+        if not reports[ASKER]:
+            return self.while_silent(context, ASKER)
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
             return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **_EACH_SECOND).normal_for(30)
         return CheckResult("ok" if result.outcome == PASSED else "warn", asdict(result), result.outcome)
+
+    def _mounts_missing_setting(self, context: Context, pod: Pod) -> bool:
+        """Whether a Pod waits for a Secret or a ConfigMap, as it would in the move."""
+        for kind in ("Secret", "ConfigMap"):
+            mounted = settings_of({"volumes": pod["spec"].get("volumes")}, kind)
+            if any(not is_optional and not context.exists(Ref(self.side, kind, self.trial, name)) for name, is_optional in mounted):
+                return True
+        return False
 
     def _sighting(self, context: Context, seconds: float, pods: Mapping[str, Pod], reports: Mapping[str, Mapping[str, Any]]) -> Sighting:
         answers = reports[ASKER]["answers"]
@@ -314,10 +343,6 @@ class JudgeTrial(TrialStep):
         if not any(causes) and any(change.ref.kind == CLAIM for change in context.changes.values()):
             causes.append("Its data was copied while it ran, with any lock file or unfinished write")
         return [*dict.fromkeys(filter(None, causes))]
-
-
-def _shortage(pod: str, report: Mapping[str, Any]) -> CheckResult | None:
-    return block(f"the node of Pod {pod} has {report['shortage']} free, which the live apps need") if report.get("shortage") else None
 
 
 def _lack_of_room(context: Context, side: Side, pods: Mapping[str, Pod]) -> CheckResult | None:

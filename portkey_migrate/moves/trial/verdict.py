@@ -54,7 +54,7 @@ class Expected:
 class Sighting:
     """A trial at one moment."""
 
-    seconds: float  # since its Pods were created
+    seconds: float  # since its Pods have their nodes and volumes
     unchanged_for: float  # seconds since a container or an answer has changed
     unready: Sequence[str] = ()  # for each Pod that is not ready, what Kubernetes says
     is_hopeless: bool = False  # one of them will not get ready

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import field, replace
 from typing import Any
 
 from portkey_migrate.apps.storage.helper_pods import is_for_one_pod, node_of_app
@@ -19,12 +19,14 @@ from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, TRIAL, Job, exports_of
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
+from portkey_migrate.moves.trial.waits import TO_END, named, unless_never_ended, unless_never_started
 from portkey_migrate.systems.kube.quantities import value_of
 from portkey_migrate.traffic.relays.policies import COPY_POLICY
 
 CLAIM = "PersistentVolumeClaim"
 #: A value of a result: the sentence about a volume that was too large for a copy.
 STARTS_EMPTY = "starts_empty"
+SMALLER_COPY = "With a smaller `--copy-up-to`, `migrate try` leaves the volume empty"
 
 
 def restore_job(namespace: str, claim: str, trial: str) -> Job:
@@ -80,10 +82,12 @@ def spec_of_copy(volume: Volume, limit: int, context: Context, side: Side) -> di
             f"no StorageClass of {CLUSTERS[side]} is certain to give the copy of claim {volume.namespace}/{volume.claim} a new volume",
             why="its own class or the default one has to create a folder or a disk for each claim, and must have no unbound PersistentVolume",
         )
-    size = min(value_of(value_at(real, "resources.requests.storage") or "1Gi"), max(2 * limit, GIB))
-    if side == "source":  # a volume with a file system of its own also needs the reserve that the probe demands
-        size = max(size, 2 * _exported_bytes(volume, context))
     is_shared = name == real.get("storageClassName") and "ReadWriteMany" in real["accessModes"]
+    size = min(value_of(value_at(real, "resources.requests.storage") or "1Gi"), max(2 * limit, GIB))
+    if side == "source":  # `MeasureRoom` counts one more block for each file
+        size = max(size, 2 * _exported_bytes(volume, context))
+    elif is_shared:  # Longhorn serves it with NFS, and a share keeps a reserve
+        size *= 1.5
     return {
         "storageClassName": name,
         "accessModes": ["ReadWriteMany" if is_shared else "ReadWriteOnce"],
@@ -98,6 +102,11 @@ class CopyForTrial(CopyVolume):
     trial: str = ""  # its namespace
     limit: int = 0  # bytes
     place: Fields = field(default_factory=dict)  # of the receiver
+
+    @property
+    def batch(self) -> str:
+        """Each volume is copied alone, so that its receiver sees the room that the others have taken."""
+        return ""
 
     @property
     def _pass(self) -> Pass:
@@ -116,6 +125,9 @@ class CopyForTrial(CopyVolume):
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return ()  # `EndTrialCopy` removes all helpers
 
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return unless_never_started(super().verify(change, context), context, map(self._pass.pod, self._pass.sides()))
+
     def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         size = status["line"]["bytes"]
         if size <= self.limit:
@@ -124,7 +136,9 @@ class CopyForTrial(CopyVolume):
         return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
-        return ". With a smaller `--copy-up-to`, `migrate try` leaves the volume empty" if reason == "no-room" else ""
+        if reason == "no-connection":
+            return f". That is the node port of {named(replace(self._pass.pod('target'), kind='Service'))}"
+        return f". {SMALLER_COPY}" if reason == "no-room" else ""
 
 
 class EndTrialCopy(EndCopy):
@@ -132,11 +146,15 @@ class EndTrialCopy(EndCopy):
 
     kind = "end-trial-copy"
     name_format = "end-copy:{sender}/{label}"
+    timeout = 2 * TO_END
     trial: str = ""
 
     @property
     def _pass(self) -> Pass:
         return Pass(self.namespace, self.claim, self.sender, self.copy, self.trial)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return unless_never_ended(super().verify(change, context), context, map(self._pass.pod, self._pass.sides()))
 
 
 class DiscardWithClaim(Step):

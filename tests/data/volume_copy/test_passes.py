@@ -14,6 +14,7 @@ import pytest
 from portkey_migrate.data.copy.volume_copy.blocks import BLOCK, SEGMENT
 from portkey_migrate.data.copy.volume_copy.tree import WORK
 from tests.data.volume_copy.processes import SMALL_STEPS, TRUST_NEW_FILES, Copy
+from tests.data.volume_copy.test_reserve import on_disk_with
 from tests.data.volume_copy.volumes import change, describe, fill, write
 
 pytestmark = pytest.mark.world("subprocess", "sleep")
@@ -140,14 +141,17 @@ def test_name_that_alternates_between_file_and_folder_is_left_for_the_next_pass(
     assert describe(copy.target) == describe(copy.source)
 
 
-def test_throwaway_copy_can_be_used_after_each_early_pass(copy):
+def test_throwaway_copy_can_be_used_after_each_early_pass(tmp_path):
     """PostgreSQL refuses a top folder that others may read."""
-    copy.source.chmod(0o700)
-    for text in ("first", "second"):
-        write(copy.source / "rows", text)
-        copy.send("early", throwaway=100)
-        assert describe(copy.target) == describe(copy.source)
-        assert ([path.name for path in copy.target.iterdir()], stat.S_IMODE(copy.target.stat().st_mode)) == (["rows"], 0o700)
+    (tmp_path / "source").mkdir(mode=0o700)
+    copy = Copy(tmp_path / "source", tmp_path / "target", tmp_path)
+    copy.receiver.prelude = on_disk_with(50)
+    with copy:
+        for text in ("first", "second"):
+            write(copy.source / "rows", text)
+            copy.send("early", throwaway=100)
+            assert describe(copy.target) == describe(copy.source)
+            assert ([path.name for path in copy.target.iterdir()], stat.S_IMODE(copy.target.stat().st_mode)) == (["rows"], 0o700)
 
 
 def test_source_that_is_too_large_for_a_throwaway_copy_is_only_measured(copy):

@@ -1,9 +1,12 @@
 """No code of a tried app runs without the policy. tests/e2e/test_trials.py shows that on Cilium, but in no sample."""
 
+from dataclasses import replace
+
 from portkey_migrate.core.model import Change
 from portkey_migrate.moves.trial.isolation import Isolation
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe
 from portkey_migrate.moves.trial.steps import RemoveFromTrial
+from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest
 from tests.support.two_clusters import TwoClusters
 
@@ -27,4 +30,5 @@ def test_removal_waits_for_a_pod_that_is_still_ending():
     pod, step = manifest("Pod/pm-try-wiki/wiki"), RemoveFromTrial("pm-try-wiki", "Pod", "wiki")
     pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     contexts = [TwoClusters([], on_talos).context() for on_talos in ([pod], [])]
+    contexts = [replace(context, clock=FakeClock()) for context in contexts]
     assert [step.verify(Change(step.ref(context), {}, None), context).verdict for context in contexts] == ["not-yet", "ok"]

@@ -12,7 +12,7 @@ from portkey_migrate.core.sizes import GIB
 from portkey_migrate.core.steps import Step
 from portkey_migrate.data.exports import repository
 from portkey_migrate.moves import stored_items
-from portkey_migrate.moves.trial import probe, recipe
+from portkey_migrate.moves.trial import recipe
 from portkey_migrate.moves.trial.draft import read_draft
 from portkey_migrate.moves.trial.verdict import Sighting, verdict
 from tests.moves.trial.test_draft import DATA, DEFAULT, TRIAL, with_container
@@ -87,11 +87,3 @@ def test_rejected_call_can_explain_a_failure(was_rejected, outcome):
 def test_result_remembers_that_an_app_passed_without_its_data():
     result = verdict(Sighting(20, 20, empty=["Claim data was empty"], is_on_k3s=True), 300)
     assert (result.outcome, result.lacked_mounts) == ("passed", True)
-
-
-@pytest.mark.parametrize(("disk", "memory", "shortage"), [(11, 6, ""), (9, 6, "less than 10% of a disk"), (11, 4, "less than 5% of its memory")])
-def test_probe_names_what_the_live_apps_would_lack(monkeypatch, tmp_path, disk, memory, shortage):
-    (tmp_path / "meminfo").write_text(f"MemTotal: 100 kB\nMemAvailable: {memory} kB\n")
-    monkeypatch.setattr(probe, "Path", lambda _: tmp_path / "meminfo")
-    monkeypatch.setattr(probe.shutil, "disk_usage", lambda _: SimpleNamespace(total=100, free=disk))
-    assert probe.shortage(["/"]) == shortage

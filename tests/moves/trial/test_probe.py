@@ -1,18 +1,28 @@
 """The program in the Pods of a trial, with sockets of this computer."""
 
+import json
 import socket
+import subprocess
 import sys
 from contextlib import ExitStack
 
 import pytest
 
 from portkey_migrate.moves.trial import probe
+from portkey_migrate.moves.trial.pods import probe_container
 
 pytestmark = pytest.mark.world("network")
 
 
 def address_of(server):
     return f"127.0.0.1:{server.getsockname()[1]}"
+
+
+@pytest.mark.world("subprocess")
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+def test_command_of_a_pod_runs_without_the_package(tmp_path):
+    _, *arguments = probe_container("python", "measure", {"folder": str(tmp_path)})["command"]
+    assert json.loads(subprocess.check_output([sys.executable, "-I", "-S", *arguments])).keys() == {"spare", "shortage"}
 
 
 def test_pod_is_cut_off_only_if_it_reaches_dns_and_nothing_else():

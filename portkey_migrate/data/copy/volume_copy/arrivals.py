@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from hashlib import sha256
 from typing import NamedTuple
 
@@ -131,9 +131,12 @@ class Arrivals:
         self._large: _LargeFile | None = None
         self._owner = (os.geteuid(), os.getegid())
 
-    def receive(self, plan: Plan) -> None:
+    def receive(self, plan: Plan, watch: Callable[[], None] | None = None) -> None:
+        """`watch`: is called before each part, and can end the pass with an error."""
         try:
             for question in answers(self._channel, self._index, plan, is_trial=False):
+                if watch is not None:
+                    watch()
                 if isinstance(question, Segment):
                     self._segment(question)
                 else:

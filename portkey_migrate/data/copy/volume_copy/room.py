@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from . import disk
+from . import disk, reserve
 from .arrivals import Segment, Wanted, answers
 from .blocks import BLOCK
 from .connection import Channel
@@ -19,6 +19,14 @@ from .tree import ROOT, Metadata, path_of
 _LISTED = 200  # bytes for each entry in the list of originals
 _MARGIN = 1.25  # for what the app writes until it stops
 _SLACK = 1 << 20  # for the folders of kept files, and the reserve
+#: The reason of an error: the node has less than the reserve of a trial, whatever the size of its copy.
+NO_RESERVE = "no-reserve"
+
+
+def require_reserve() -> None:
+    """Ends the copy for a trial if its node is short of disk or memory. Others write meanwhile, such as the trial of another app."""
+    if shortage := reserve.shortage([os.fsdecode(ROOT)]):
+        raise CopyError(f"The node of the receiver has {shortage}", NO_RESERVE)
 
 
 class Room:
@@ -39,6 +47,14 @@ class Room:
 
     def figures(self) -> dict[str, int]:
         return {"free": self.free, "needed": self.needed}
+
+    def leave_reserve(self) -> None:
+        """Refuses a copy for a trial that would take from the reserve of the live apps."""
+        require_reserve()
+        self.free = reserve.spare_bytes(os.fsdecode(ROOT))
+        if self.needed > self.free:
+            text = f"The copy needs {self.needed:,} bytes, and its disk can spare {self.free:,} beside the reserve for the live apps"
+            raise CopyError(text, NO_ROOM, room=self.figures())
 
     def add_kept(self, kept: Kept | None, other_place: str | None, trial: Channel | None, *, with_margin: bool) -> None:
         """`kept`: None before the first change. With `trial`, the sender is asked which blocks differ if the answer depends on it."""

@@ -17,7 +17,7 @@ from .log import PassLog
 from .places import Places
 from .plan import Plan
 from .request import LAST, Request
-from .room import Room
+from .room import Room, require_reserve
 from .tree import ROOT, Metadata
 
 
@@ -85,6 +85,8 @@ class Session:
         example = plan.example()
         self._refuse_lost_volume(source, plan)
         room = Room(index, plan, self._kept.bytes_on_own_disk() if request.discard and self._kept else 0)
+        if request.throwaway is not None:
+            room.leave_reserve()
         if self.keeps:
             # Once files are kept, the downtime does not pay for a trial: a full volume ends the pass just as safely.
             trial = self._channel if self._kept is None or request.kind != LAST else None
@@ -93,7 +95,7 @@ class Session:
         changes = Changes(index, self._kept, self.log)
         plan.add_parents()
         changes.before_contents()
-        Arrivals(self._channel, index, changes).receive(plan)
+        Arrivals(self._channel, index, changes).receive(plan, None if request.throwaway is None else require_reserve)
         changes.after_contents()
         if request.kind != LAST:
             disk.sync_volume()  # so that the last pass does not wait for it

@@ -1,0 +1,87 @@
+"""A Pod or a claim of a trial that never starts or never ends."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.data.copy.copies import FIRST, Pass
+from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
+from portkey_migrate.moves.engine.waiting import repeat_until_final
+from portkey_migrate.moves.trial.exports import ExportForTrial, MeasureRoom, RestoreForTrial
+from portkey_migrate.moves.trial.isolation import Isolation
+from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, RemoveFromTrial, StartProver
+from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, restore_job
+from tests.support.fake_clock import FakeClock
+from tests.support.manifests import manifest
+from tests.support.two_clusters import TwoClusters
+
+TRIAL = "pm-try-wiki"
+ISOLATION = Isolation({}, "", {})
+JUDGE = JudgeTrial(TRIAL, "Pod", ASKER, ISOLATION, ("wiki",), {}, (), (), 30.0)
+COPY = CopyForTrial("wiki", "data", "source", FIRST, trial=TRIAL)
+PASS = Pass("wiki", "data", "source", FIRST, TRIAL)
+APP = Ref("target", "Pod", TRIAL, "wiki")
+WARNING = "FailedMount: the volume is not ready"
+
+
+def wait_for(step, stuck, reports=None, volumes=()):
+    """The last result of a step while one object stays pending. It has to come within five minutes."""
+    clusters = TwoClusters([], [])
+    clock = FakeClock()
+    cluster = clusters.systems[stuck.system]
+    spec = {"nodeName": "cellar", "containers": [], "volumes": [*volumes]}
+    pending = manifest(f"{stuck.kind}/{stuck.namespace}/{stuck.name}", spec, status={"phase": "Pending"})
+    pending["metadata"]["uid"] = "1"
+    event = {"type": "Warning", "reason": "FailedMount", "message": "the volume is not ready", "involvedObject": pending["metadata"]}
+    cluster.put(pending, manifest(f"Event/{stuck.namespace}/newest", **event))
+    clusters.systems["source"].put(manifest(f"{CLAIM}/wiki/data"))
+    reports = {ASKER: [{"answers": {}}], **(reports or {})}
+    cluster.log_records = lambda pod, **_: {"records": reports.get(pod, [])}
+    cluster.watch = lambda *arguments: clock.sleep(arguments[-1])
+    status = {"phase": "Pending", "problem": "", "forbidden": False, "unread": "", "line": {}}
+    helpers = SimpleNamespace(read=lambda _: Observation({"status": status}), output=lambda *_: {"records": []})
+    clusters.systems.update(copies=helpers, exports=helpers)
+    context = replace(clusters.context(), clock=clock)
+    return repeat_until_final(context, lambda: step.verify(Change(step.ref(context), None, {}), context), 300)
+
+
+@pytest.mark.parametrize(
+    ("step", "pod"),
+    [
+        (COPY, PASS.pod("source")),
+        (COPY, PASS.pod("target")),
+        (ExportForTrial("wiki", "data", FOR_A_TRIAL), Job("wiki", "data", BACKUP, FOR_A_TRIAL).pod),
+        (MeasureRoom(TRIAL, "Pod", "room", "wiki", "data", {}), replace(APP, name="room")),
+        (RestoreForTrial("wiki", "data", FOR_A_TRIAL, TRIAL), restore_job("wiki", "data", TRIAL).pod),
+        (StartProver(TRIAL, "Pod", PROVER, ISOLATION), replace(APP, name=PROVER)),
+        (JUDGE, APP),
+    ],
+    ids=["sender", "receiver", "export", "measurement", "restore", "prover", "app"],
+)
+def test_pod_that_never_starts_ends_the_trial_without_a_verdict(step, pod):
+    result = wait_for(step, pod)
+    assert result.verdict == "block"
+    assert pod.name in result.message
+    assert WARNING in result.message
+
+
+def test_app_that_mounts_a_missing_secret_fails_as_it_would_in_the_move():
+    assert wait_for(JUDGE, APP, volumes=[{"name": "login", "secret": {"secretName": "login"}}]).values["outcome"] == "failed"
+
+
+def test_shortage_on_talos_ends_the_trial_without_a_verdict():
+    result = wait_for(JUDGE, APP, {"wiki": [{"shortage": "9 MiB of free memory"}]})
+    assert (result.verdict, result.message) == ("block", "node cellar has 9 MiB of free memory")
+
+
+def test_pod_that_never_ends_gets_the_command_that_removes_it():
+    result = wait_for(RemoveFromTrial(TRIAL, "Pod", "wiki"), APP)
+    assert result.verdict == "block"
+    assert "delete pod wiki --force" in result.fix
+
+
+def test_claim_that_never_ends_holds_no_move():
+    result = wait_for(RemoveFromTrial(TRIAL, CLAIM, "wiki"), replace(APP, kind=CLAIM))
+    assert (result.verdict, result.message) == ("warn", f"{CLAIM} {TRIAL}/wiki on Talos is still being deleted")

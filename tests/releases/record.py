@@ -123,6 +123,7 @@ def record(story, plan, work):
         same_lab.give_addresses(world, story.own_addresses)
         if story.loses_configuration:
             same_lab.lose_first_configuration(world)
+        same_lab.break_objects(story.never_up)
         same_lab.fix_durations("high")
         recorder.watch_lab()
         return world

@@ -109,6 +109,7 @@ def _replayed_world(point, work):
     same_lab.give_addresses(world, STORIES[point.story].own_addresses)
     if STORIES[point.story].loses_configuration:
         same_lab.lose_first_configuration(world)
+    same_lab.break_objects(STORIES[point.story].never_up)
     folder = work / "replay"
     shutil.copytree(work / "operator", folder / "operator")
     kubeconfig.write(world, folder)

@@ -1,9 +1,11 @@
 """Makes the lab of a release and today's lab agree on what a journal contains. It is imported with the code of either."""
 
 import hashlib
+import runpy
 import uuid
 from collections import Counter
 from functools import partial
+from pathlib import Path
 
 from portkey_migrate.journal import trust
 from portkey_migrate.lab.latency import RANGES
@@ -65,6 +67,12 @@ def lose_first_configuration(world):
         running.config = None
 
     talos.finish_installation = finish_installation
+
+
+def break_objects(never_up):
+    """Only for the lab's own process. While a release is recorded, the package `tests` is that of the release."""
+    if never_up:
+        runpy.run_path(str(Path(__file__).parents[1] / "support/never_up.py"))["install"](setattr, *never_up)
 
 
 def fix_durations(end):

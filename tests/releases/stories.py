@@ -25,6 +25,7 @@ class Story:
     commands: tuple[Command, ...]
     own_addresses: tuple[tuple[str, str], ...] = ()  # an app of Argo CD, and the address that its Service asks of the load balancer
     loses_configuration: bool = False  # the first installation fails, and leaves the machine in maintenance
+    never_up: tuple[tuple[str, str, str, str], ...] = ()  # as in `tests/support/never_up.py`
 
 
 SOAK = 601.0
@@ -124,6 +125,14 @@ STORIES = {
             Command("advance", keep="protected"),
             Command("advance", keep="committed", wait=SOAK),
         ),
+    ),
+    "stuck-rollback": Story(
+        "attic",
+        (
+            Command("advance app notes --to protected", keep="stuck", exit=7),
+            Command("rollback app notes --overwrite", keep="stuck-in-overwrite", exit=7),
+        ),
+        never_up=(("target", "Pod", "notes-", "ready"), ("source", "PersistentVolumeClaim", "pm-kept-", "mounted")),
     ),
     "failed-installation": Story("solo", (Command("advance"), Command("advance", keep="stuck", exit=7)), loses_configuration=True),
 }

@@ -7,6 +7,8 @@ from tests.releases import outcomes, reading, replay
 #: Each case costs seconds. Of these releases, the journals at other points are only read.
 ONLY_AT = {"ac31c35a": ("downtime", "downtime-of-rollback", "committed"), "e57bed37": ("switchover", "caller-moved", "downtime", "protected")}
 POINTS = [point for point in replay.points() if point.release not in ONLY_AT or point.name in ONLY_AT[point.release]]
+#: An app that never starts cannot get to the end. `test_nothing_holds_an_app_down.py` has these journals.
+POINTS = [point for point in POINTS if not replay.STORIES[point.story].never_up]
 
 pytestmark = pytest.mark.world("fork")
 

@@ -19,6 +19,8 @@ _Event = TypeVar("_Event", bound=Event)
 _SYMBOLS = {"ok": "✔", "warn": "!", "skip": "·", "block": "✖", "unknown": "✖", "not-yet": "◐"}
 #: A wait is shown after this number of seconds. Most waits are shorter.
 FIRST_WAIT = 2.0
+_BETWEEN_REASONS = 10.0  # seconds
+_FIGURE = re.compile(r"\s*\d[\d.,]*[a-z]*")
 _STAND_IN = re.compile("(undo-)?stand-in[:-]")
 _SHARED = re.compile("undo-(entrance|stand-in)[:-]")  # a rollback skips these while another app needs them
 
@@ -30,8 +32,7 @@ class Progress:
         """`wide`: also names the entry checks that have passed or were skipped, and the steps of stand-ins."""
         self._tz, self._wide = tz, wide
         self._subject = ""
-        self._waiting: set[str] = set()  # waits that have a line
-        self._waiting_normally: set[str] = set()  # those whose line has left out an error
+        self._waits: dict[str, dict[str, float]] = {}  # by row: the reasons that have a line, each with its second of the wait
         self._passed: list[tuple[str, str]] = []  # subject and check; they share one line, so that a failed one stands out
         self._stand_ins = 0  # steps that have no line yet; a home has several for each Service
         self._resumed: dict[str, int] = {}  # step without a result from the last run → its attempts then
@@ -110,8 +111,7 @@ class Progress:
 
     def _on_step(self, event: events.Result) -> list[str]:
         verdict, name, why, attempt = event["verdict"], event["name"], event["why"], event.get("attempt", 0)
-        self._waiting.discard(name)
-        self._waiting_normally.discard(name)
+        self._waits.pop(name, None)
         again, word = f"   attempt {attempt}" if attempt > 1 else "", "" if verdict == "ok" else f"{verdict}: "
         line = f"  {_SYMBOLS[verdict]} {name:<42} {duration(float(event['took'])):>7}{again}" + (f"   {word}{why}" if why or word else "")
         return [line + self._after_resume(name, attempt) + _down(event)]
@@ -126,12 +126,13 @@ class Progress:
         return "   already applied, not repeated" if attempt == before else "   was not applied, applied now"
 
     def _on_wait(self, event: events.Wait) -> list[str]:
-        """A wait gets a second line when it is no longer normal."""
-        name = str(event.get("name", ""))
-        shown_already = self._waiting_normally if event.get("normal") else self._waiting
-        if name in shown_already or float(event.get("for") or 0.0) < FIRST_WAIT:
+        """A wait gets a further line for each new reason, such as a warning of its Pod. Figures that change are no reason."""
+        printed = self._waits.setdefault(str(event.get("name", "")), {})
+        seconds = float(event.get("for") or 0.0)
+        reason = "" if event.get("normal") or "progress" in event else _FIGURE.sub("", str(event.get("why")))
+        if reason in printed or seconds < (max(printed.values()) + _BETWEEN_REASONS if printed else FIRST_WAIT):
             return []
-        shown_already.add(name)
+        printed[reason] = seconds
         return [_wait(event)]
 
     def _on_resumed(self, event: events.Resumed) -> list[str]:

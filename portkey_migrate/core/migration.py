@@ -72,6 +72,10 @@ class Migration(ABC):
         """Whether a rollback has left writes on the volumes of Talos that K3s lacks."""
         return False
 
+    def is_down(self) -> bool:
+        """Whether its downtime has begun, and has not ended."""
+        return False
+
     def start_of_downtime(self) -> datetime | None:
         """When the downtime of this move or rollback began. None: none is recorded."""
         return None

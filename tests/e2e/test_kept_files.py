@@ -7,14 +7,28 @@ from pathlib import Path
 
 import pytest
 
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT
 from tests.data.volume_copy.volumes import unpacked
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.shared_home import NOT_CALLED, apply_renamed, start_users_of
+from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
 from tests.e2e.test_helper_pods import delete_kept_files
 
 TYPED = f"--confirm {PLAN_NAME}"
 STORE = "pm-kept-fetcher"
+VOLUME_THAT_NEVER_MOUNTS = {
+    "apiVersion": "v1",
+    "kind": "PersistentVolume",
+    "metadata": {"name": "never-mounts"},
+    "spec": {
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "1Gi"},
+        "claimRef": {"namespace": "fetcher", "name": STORE},
+        "hostPath": {"path": "/no/such/folder", "type": "Directory"},
+        "storageClassName": "local-path",
+    },
+}
 
 
 def move_and_change_password(case, app):
@@ -60,6 +74,29 @@ def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark
     assert [file.read_text() for file in fetched_as_in_the_manual(case, tmp_path).glob("*/config")] == ["old password"]
 
 
+def test_failed_move_returns_in_time_although_its_claim_for_kept_files_never_mounts(case):
+    case.deploy("fetcher.yaml")
+    case.stop_users()
+    # Only the last pass leaves this file, so the app passes its trial.
+    probe = {"exec": {"command": ["sh", "-c", "test ! -e /data/.portkey-migrate-filled"]}, "periodSeconds": 2, "timeoutSeconds": 20}
+    patch = [{"op": "add", "path": "/spec/template/spec/containers/1/readinessProbe", "value": probe}]
+    case.source.kubectl("--namespace=fetcher", "patch", "deployment/fetcher", "--type=json", f"--patch={json.dumps(patch)}")
+    case.source.kubectl("--namespace=fetcher", "rollout", "status", "deployment/fetcher")
+    case.source.kubectl("create", "--filename=-", stdin=json.dumps(VOLUME_THAT_NEVER_MOUNTS))
+    start_users_of(case, "fetcher")
+    case.init(trials=True, fetcher={"outage": "5m"})
+
+    said = case.migrate("advance app fetcher --to protected -y", status=6)
+
+    assert re.search(rf"with claim {STORE}, Pod fetcher/pm-copy-\w+ on K3s has not started: FailedMount: .*/no/such/folder", said)
+    assert "the app can read these files" in said
+    assert [outage.end - outage.start < 300 for outage in case.downtimes()] == [True]
+    assert case.served_by("http://fetcher.home.arpa/") == "attic"
+    assert "cellar" in (case.source.volume_folder("fetcher", "fetcher") / "fetched").read_text()
+    assert STORE not in case.source.kubectl("--namespace=fetcher", "get", "pvc")
+    assert case.faults() == []
+
+
 @pytest.fixture(scope="module")
 def home(open_case):
     """The tests below share it, so none of them may use `case`."""
@@ -70,6 +107,19 @@ def home(open_case):
         case.stop_users()
         case.init(fetcher=NOT_CALLED, feeds=NOT_CALLED, podcasts=NOT_CALLED)
         yield case
+
+
+def test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back(home):
+    start_users_of(home, "podcasts")
+    rule = ["FORWARD", "--table=mangle", "--protocol=tcp", f"--dport={COPY_PORT}", "--jump=DROP"]
+    run(*home.source.machine.enter, "iptables", "--wait", "--insert", *rule)
+    try:
+        refusal = home.migrate("advance app podcasts --to protected -y", status=6)
+    finally:
+        run(*home.source.machine.enter, "iptables", "--wait", "--delete", *rule)
+    assert "- app/podcasts:copy-back" in refusal
+    assert "went down" not in refusal
+    assert home.faults() == []
 
 
 def test_claim_on_talos_ends_with_the_volume_of_the_app_and_the_one_on_k3s_stays(home):

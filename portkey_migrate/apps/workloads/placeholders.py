@@ -9,6 +9,7 @@ from portkey_migrate.apps.images import image_ids, imported_images
 from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, is_for_one_pod, placed
+from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
 from portkey_migrate.apps.storage.nfs import share_of
 from portkey_migrate.apps.workloads.admission import reason_of, running_spec, spec_on_talos, starting_members, waits_for_device
 from portkey_migrate.apps.workloads.placeholder_pods import (
@@ -37,7 +38,6 @@ from portkey_migrate.core.text import count
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-LONGEST_PULL = 1800.0  # seconds
 #: Seconds for which a problem may last. The kubelet repeats a failed pull after ten, and another Pod may be about to free its node.
 LASTING = 20.0
 _LOOK_AGAIN = 5.0  # seconds; an event does not change its Pod
@@ -175,7 +175,7 @@ class PullImages(MakePlaceholder):
         cannot_pull = "ErrImagePull" in problem or "ImagePullBackOff" in problem
         if cannot_pull and self._serves_on_talos(context) and self._still_needs_its_images(change, context):
             return self._failed_pull(change.ref, problem, context)
-        if problem or context.seconds_since(f"pulls of {context.key}") > LONGEST_PULL:
+        if problem or context.seconds_since(f"pulls of {context.key}") > (LASTING if context.migration.is_down() else LONGEST_PULL):
             return warn(f"K3s may lack the images of {self.workload} {self.member}: {problem or 'their pull has not ended'}")
         return waiting(change.ref, f"K3s pulls the images of {self.workload} {self.member}")
 

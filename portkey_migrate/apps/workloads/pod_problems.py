@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, timedelta
-from typing import Any
+from typing import Any, NamedTuple
 
 from portkey_migrate.apps.nodes.node_liveness import claims_of
 from portkey_migrate.core.cluster.conditions import condition_of
@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.errors import LogExcerpt, NotServed, Unreachable
 from portkey_migrate.core.hints import Fix, LookAtPod
-from portkey_migrate.core.model import Ref, value_at
+from portkey_migrate.core.model import Observation, Ref, value_at
 from portkey_migrate.core.ports import System
 from portkey_migrate.core.text import shell_word, visible
 from portkey_migrate.systems.kube import kube_of
@@ -73,6 +73,28 @@ def why_it_waits(system: System, ref: Ref) -> str:
     pod = system.read(ref).object
     texts = [newest_warning(system, ref, pod), *problems_of(pod)] if pod else ["it was deleted"]
     return next(filter(None, texts), "Kubernetes gives no reason")
+
+
+class StartEvents(NamedTuple):
+    """What the events of a Pod say about its start."""
+
+    warning: str = ""  # the newest one
+    has_mounted: bool = False
+    is_pulling: bool = False
+
+
+def events_of_pod(context: Context, ref: Ref, pod: Observation) -> StartEvents:
+    """Leaves out the events of earlier Pods with the same name."""
+    try:
+        events = context.list(ref.system, "Event", ref.namespace)
+    except (Unreachable, NotServed):
+        return StartEvents()
+    own = [event for event in events if value_at(event, "involvedObject.uid") == pod.uid]
+    of_claims = [event for event in events if value_at(event, "involvedObject.kind") == "PersistentVolumeClaim"]
+    pulls = {event.get("reason") for event in own} & {"Pulling", "Pulled"}
+    if pulls == {"Pulling"}:  # it has overcome what the earlier warnings say
+        return StartEvents(has_mounted=True, is_pulling=True)
+    return StartEvents(_newest_events(lambda: [*own, *of_claims], ref, [pod.object or {}]), has_mounted=bool(pulls))
 
 
 def pending_warning(context: Context, ref: Ref, pod: Mapping[str, Any]) -> str:

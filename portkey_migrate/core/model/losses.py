@@ -9,6 +9,7 @@ LOSSES = {
     "udp-calls": "UDP between two apps while they run on different clusters",
     "own-connection": "a name or a VPN that the move itself may need, and that ends with the app's downtime",
     "backup-repository": "the backup repository of Talos, which the next `helm upgrade` replaces",
+    "copy-back": "what the app writes on Talos, in a rollback whose copy cannot reach K3s",
     "host-ports": "the ports that the app opens on its node of K3s",
     "client-address": "the addresses of clients that still use an address of K3s",
     "cluster-ip": "a cluster IP that the app names",

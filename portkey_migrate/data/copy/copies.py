@@ -3,6 +3,9 @@
 A pass is one object here, `Ref("copies", "Pass", NAMESPACE, "CLAIM.SENDER.PASS")`. It exists while the sender is asked for it. If a Pod is
 lost, the next attempt replaces all helpers, which only costs the time to read both volumes again. `Helpers` are all of them, `Sender` and
 `Receiver` those of one side, and `Pull` is a Pod of earlier releases. They exist until the last one is deleted. `restore` has one Pod.
+
+A pass that keeps files takes two attempts if it needs new Pods: its sender is created only when its receiver runs. So a receiver that is still
+`Pending` cannot have been asked to write.
 """
 
 from __future__ import annotations
@@ -19,7 +22,8 @@ from typing import Any, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.nodes.node_liveness import claims_of
-from portkey_migrate.apps.storage.helper_pods import COPY_PORT, OWNERS, HelperPods, failure_of_pod, part
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT, OWNERS, PAUSE, HelperPods, failure_of_pod, part
+from portkey_migrate.apps.storage.helper_starts import is_overdue, is_pending
 from portkey_migrate.core.cluster.context import Context, is_finished
 from portkey_migrate.core.cluster.names import COPY_LABEL, MADE_BY, MADE_BY_FIELD, MARK_FIELD, lineage_of
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, DEFAULT_IMAGES
@@ -30,8 +34,9 @@ from portkey_migrate.core.model.relays import OTHER_SIDE
 from portkey_migrate.core.ports import Clock, System
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.data.copy import copy_pods
-from portkey_migrate.data.copy.copy_pods import CONTAINER, REQUEST_FIELD, STORED_IN, WHY_NO_STORE
-from portkey_migrate.data.copy.store import CLAIM, NO_STORE, REQUIRED, Store
+from portkey_migrate.data.copy.copy_pods import CONTAINER, IS_FIRST, REQUEST_FIELD, STORED_IN, WHY_NO_STORE
+from portkey_migrate.data.copy.kept_place import KeptPlace, kept_place, wanted_claim
+from portkey_migrate.data.copy.store import CLAIM, Store, store_of
 from portkey_migrate.data.copy.volume_copy import program_files
 
 SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Sender", "Receiver", "Pull"
@@ -45,6 +50,7 @@ MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
 COPY_ANYWAY = "portkey-migrate.io/copy-anyway"
 #: In the change for the rollback runbook: the fence is the quota of an earlier release.
 HAS_EARLIER_FENCE = "has-earlier-fence"
+_USUAL_SCHEDULING = 15.0  # seconds
 
 
 @dataclass(frozen=True)
@@ -85,9 +91,21 @@ class Pass:
         return self.helper if self.trial and side == self.receiver else self.claim
 
     @property
+    def writer(self) -> Ref:
+        return self.pod(self.sides()[0])
+
+    @property
     def written_claim(self) -> Ref:
-        side = self.sides()[0]
-        return Ref(side, CLAIM, self.pod(side).namespace, self.claim_on(side))
+        return replace(self.writer, kind=CLAIM, name=self.claim_on(self.writer.system))
+
+    @property
+    def service(self) -> Ref:
+        return replace(self.writer, kind="Service")
+
+    @property
+    def return_service(self) -> Ref | None:
+        """The Service with which a move tries the way of its copy back. It has the name of the real one, so a quota never counts both."""
+        return replace(self, sender="target").service if self.writer.system == "target" and not self.trial else None
 
     def sides(self, kind: str = HELPERS) -> tuple[str, ...]:
         if kind == SENDER or self.name == RESTORE:
@@ -103,6 +121,8 @@ class Pass:
             for name in names if kind != PULL else ():
                 for object_kind in ("Pod", *(["Service"] if side == self.receiver else []), "ConfigMap", "Secret"):
                     yield Ref(side, object_kind, self.pod(side).namespace, name)
+            if side == self.sender and self.return_service is not None:
+                yield self.return_service
 
     def pod(self, side: str) -> Ref:
         return Ref(side, "Pod", self.trial if self.trial and side == self.receiver else self.namespace, self.helper)
@@ -134,6 +154,18 @@ class Copies(HelperPods):
         if name != copy.name:
             return Observation(None)
         return Observation({"metadata": {"annotations": {MADE_BY: move}}, "status": self._status(copy, pod, request.get("id"))}, pod.version, pod.uid)
+
+    def status_before_sender(self, copy: Pass) -> dict[str, Any] | None:
+        """Like the `status` of a pass, while that only has its receiver. None: its sender has been created."""
+        if copy.name == RESTORE or not self._is_gone(copy.service):
+            return None
+        writer = self.systems[copy.receiver].read(copy.writer)
+        return {"needs_sender": True, "pending": [copy.receiver] if is_pending(writer) else [], **self._failure(copy.writer, writer)}
+
+    def has_written_nothing(self, copy: Pass) -> bool:
+        """Whether the receiver proves that no pass has changed its volume."""
+        writer = self.systems[copy.receiver].read(copy.writer)
+        return is_pending(writer) and bool(value_at(writer.object, IS_FIRST))
 
     def sides_with_pods(self, copy: Pass, kind: str = HELPERS) -> Sequence[str]:
         """The sides on which a Pod of a pass exists."""
@@ -168,6 +200,8 @@ class Copies(HelperPods):
                 self.delete(ref, part(token, n))
             return ""
         move = str(change.after[MADE_BY_FIELD])
+        if failures := len(change.sent_only.get("unusable", ())) + bool(change.sent_only.get("why_full")):
+            token = part(token, f"place-{failures}")
         if copy.name == RESTORE or not self._ask_running_pods(copy, move, change.sent_only, token):
             self._remove_useless_helpers(copy, move, change.sent_only, token)
             (self._start_writer if copy.name == RESTORE else self._start_pods)(copy, move, change.sent_only, token)
@@ -182,20 +216,27 @@ class Copies(HelperPods):
         line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("id") in (request_id, None)), {})
         status = {"line": line, "unread": output["problem"], "forbidden": output["forbidden"], "phase": value_at(sender.object, "status.phase")}
         status["why_no_store"] = value_at(pods[copy.sides()[0]].object, WHY_NO_STORE) or ""
+        status["pending"] = [side for side, pod in pods.items() if is_pending(pod)]
+        status["is_overdue"] = any(is_overdue(pod, self.clock.now()) for pod in pods.values())
         # The Pod that writes ends well only after a complete last pass or a restore. That is all that a role without `get pods/log` sees.
         has_ended_well = copy.name in (LAST, RESTORE) and value_at(pods[copy.sides()[0]].object, "status.phase") == "Succeeded"
         if line.get("phase") in ("done", "restored") or (has_ended_well and (output["forbidden"] or copy.name == RESTORE)):
             texts = [*line.get("warnings", ()), *([f"The receiving volume cannot store the ACL of {line['lost_acl']}"] if "lost_acl" in line else [])]
             return {**status, "done": True, "warning": self.for_display(copy.pod(copy.sender), ".\n".join(texts)) if texts else ""}
-        for side, pod in reversed(pods.items()) if not line.get("error") else ():
-            if (lost := _loss(side, pod)) and not (has_ended_well and side == copy.receiver):
-                line = self._error_of(copy.pod(side)) if pod.object is not None else {}
-                if not line:
-                    return {**status, "lost": lost, "cause": "" if pod.deleting else failure_of_pod(pod.object).cause}
-                break
         if line.get("error"):
-            return {**status, "line": line, "error": self.for_display(copy.pod(copy.sender), str(line["error"]))}
+            return {**status, "error": self.for_display(copy.pod(copy.sender), str(line["error"]))}
+        for side, pod in reversed(pods.items()):
+            if not (has_ended_well and side == copy.receiver) and (failure := self._failure(copy.pod(side), pod)):
+                return {**status, **failure}
         return {**status, "warning": self.for_display(copy.pod(copy.sender), str(line["warning"]))} if line.get("warning") else status
+
+    def _failure(self, ref: Ref, pod: Observation) -> dict[str, Any]:
+        """The fields of a `status` for a Pod that cannot go on; none if it can."""
+        if not (lost := _loss(ref.system, pod)):
+            return {}
+        if pod.object is not None and (line := self._error_of(ref)):
+            return {"line": line, "error": self.for_display(ref, str(line["error"]))}
+        return {"lost": lost, "cause": "" if pod.deleting else failure_of_pod(pod.object).cause}
 
     def _error_of(self, pod: Ref) -> Mapping[str, Any]:
         """The line with which a program has given up. One with an `id` is about a pass, after which the program goes on."""
@@ -209,11 +250,11 @@ class Copies(HelperPods):
         pods = {side: self._own(copy.pod(side), move) for side in copy.sides()}
         sender, earlier = pods[copy.sender], _request_of(pods[copy.sender].object)
         reminds = bool(sent.get("reminds"))
-        if any(_loss(side, pod) for side, pod in pods.items()) or not copy_pods.fits(pods[copy.receiver].object or {}, sent):
+        if _loss(copy.sender, sender) or is_overdue(sender, self.clock.now()) or not self._can_receive(copy, pods[copy.receiver], sent):
             return reminds  # a reminder replaces no Pod: the next look reports the loss, and counts it
         if value_at(sender.object, "spec.containers")[0]["image"] != sent["image"]:
             return False
-        if copy.name == AGAIN and self._app_has_started_since(copy, sender.object or {}):
+        if copy.name == AGAIN and (self._app_has_started_since(copy, sender.object or {}) or self._has_other_program(copy, sent)):
             return False
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim_on(copy.receiver))
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
@@ -229,6 +270,16 @@ class Copies(HelperPods):
             return reminds  # the role for a move of an earlier release lacks `patch pods`
         return True
 
+    def _can_receive(self, copy: Pass, receiver: Observation, sent: Fields) -> bool:
+        if _loss(copy.receiver, receiver) or is_overdue(receiver, self.clock.now()):
+            return False
+        return copy_pods.fits(receiver.object or {}, sent, store_of(copy.written_claim).name)
+
+    def _has_other_program(self, copy: Pass, sent: Fields) -> bool:
+        """The program of an earlier release cannot try the way back."""
+        program = replace(copy.pod(copy.sender), kind="ConfigMap")
+        return bool(sent.get("tries_return")) and value_at(self.systems[copy.sender].read(program).object, "data") != program_files()
+
     def _app_has_started_since(self, copy: Pass, sender: Mapping[str, Any]) -> bool:
         """A container keeps the folder that it has mounted. If somebody has replaced that folder, for a restore, the app now uses another one."""
         pods = (pod for pod in self.systems[copy.sender].list("Pod", copy.namespace)[0] if copy.claim in claims_of(pod))
@@ -236,8 +287,12 @@ class Copies(HelperPods):
 
     def _request(self, copy: Pass, move: str, sent: Fields, address: str, token: str) -> str:
         """The program runs each `id` once, so each attempt has its own."""
-        confirmed = {"allow_empty": True} if copy.sender == "target" and self._is_confirmed(copy, move) else {}
-        return json.dumps({"id": f"{move} {copy.name} {token}", "to": address, **sent["request"], **confirmed})
+        request = {"id": f"{move} {copy.name} {token}", "to": address, **sent["request"]}
+        if copy.sender == "target" and self._is_confirmed(copy, move):
+            request["allow_empty"] = True
+        if sent.get("tries_return") and copy.return_service is not None:
+            request["return_port"] = self._open_node_port(copy.return_service, copy.helper, move, part(token, "return-service"))
+        return json.dumps(request)
 
     def _is_confirmed(self, copy: Pass, move: str) -> bool:
         """Whether the operator has confirmed that the volume of the sender is the right one, although it does not look so."""
@@ -256,12 +311,12 @@ class Copies(HelperPods):
 
     def _remove_useless_helpers(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
         """Deletes what is left of earlier passes and attempts, and waits until it is gone. A start that was only interrupted is kept."""
-        left = {ref: seen for ref in copy.helpers() if (seen := self._own(ref, move)).object is not None}
+        left = {ref: seen for ref in copy.helpers() if ref != copy.return_service and (seen := self._own(ref, move)).object is not None}
         receiver = left.get(copy.pod(copy.receiver))
         is_own = all(
             ref.name.startswith(copy.helper) and value_at(seen.object, MADE_BY_FIELD) == move and not seen.deleting for ref, seen in left.items()
         )
-        can_receive = receiver is None or (not _loss(copy.receiver, receiver) and copy_pods.fits(receiver.object or {}, sent))
+        can_receive = receiver is None or self._can_receive(copy, receiver, sent)
         has_this_program = all(value_at(seen.object, "data") == program_files() for ref, seen in left.items() if ref.kind == "ConfigMap")
         if is_own and can_receive and has_this_program and copy.pod(copy.sender) not in left:
             return
@@ -280,50 +335,54 @@ class Copies(HelperPods):
     def _start_pods(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
         """The sender is the last one, because the pass exists with it."""
         self._start_writer(copy, move, sent, token)
-        service = replace(copy.pod(copy.receiver), kind="Service")
-        spec = {"type": "NodePort", "selector": {COPY_LABEL: copy.helper}, "ports": [{"port": COPY_PORT}]}
-        self._create_if_missing(service, move, flatten(spec, "spec"), part(token, "service"))
-        problem = f"the Pod {copy.helper} that receives {copy.claim} has no node"
-        address = self.wait_for(partial(self._address_of_receiver, copy), problem, copy.pod(copy.receiver))
-        pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, address, token))
+        if "store" in sent and is_pending(self.systems[copy.receiver].read(copy.writer)):
+            if copy.receiver == "target":
+                self._wait_for_node(copy.writer)
+            return
+        port = self._open_node_port(copy.service, copy.helper, move, part(token, "service"))
+        host = self.wait_for(partial(self._host_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node", copy.writer)
+        pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, f"{host}:{port}", token))
         self._start_program(copy, copy.sender, move, pod, token)
 
-    def _start_writer(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
-        side = copy.sides()[0]
-        self.refuse_other_users(copy.pod(side), copy.claim_on(side))  # files that arrive replace those of the volume
-        if (kept := sent.get("keep_in")) and self._is_gone(Ref(side, "PersistentVolumeClaim", copy.namespace, kept)):
-            raise SendRefused(0, "NotFound", f"namespace {copy.namespace} on K3s has no claim {kept}, which `keep-replaced-in` names")
-        store = Store(self.kube(side), copy.written_claim, sent.get("folders_of_app", ()))
-        pod_with = partial(copy_pods.writer, copy.helper, copy.claim_on(side), sent, side, "restore" if copy.name == RESTORE else "receive")
-        if not copy_pods.wants_store(sent):
-            may_have_files = "store" in sent and store.has_volume() and not store.flaw()
-            self._start_program(copy, side, move, pod_with(store.ref.name if may_have_files else ""), token)
-        elif why := self._start_with_store(copy, move, store, pod_with(store.ref.name), token):
-            if sent["store"] == REQUIRED:
-                raise SendRefused(0, NO_STORE, f"the files that the copy replaces get no claim of their own: {why}", limit=1200)
-            self._start_program(copy, side, move, {**pod_with(""), WHY_NO_STORE: why}, token.replace("#", ":without-store#"))
+    def _wait_for_node(self, writer: Ref) -> None:
+        """The receiver of the app's next volume follows this one to its node."""
+        until = self.clock.monotonic() + _USUAL_SCHEDULING
+        while not value_at(self.systems[writer.system].read(writer).object, "spec.nodeName") and self.clock.monotonic() < until:
+            self.clock.sleep(PAUSE)
 
-    def _start_with_store(self, copy: Pass, move: str, store: Store, pod: Fields, token: str) -> str:
-        """Returns why the writer cannot have a store, or "". Most classes create a volume only for a Pod, so only its start shows that."""
-        writer = copy.pod(store.ref.system)
-        if why := value_at(store.kube.read(writer).object, WHY_NO_STORE):
-            return str(why)
-        is_new = not store.has_volume()
-        if why := store.flaw() or self._create_store(store, move, token):
-            return why
-        self._start_program(copy, writer.system, move, pod, token)
-        try:
-            self.wait_for(lambda: value_at(store.kube.read(writer).object, "spec.nodeName"), f"no Pod can use claim {store.ref.name}", writer)
-        except SendRefused as refusal:
-            if not is_new:  # it may have files that this copy needs
-                raise
-            why = refusal.message
-        if why := why or store.flaw():
-            self.delete(writer, part(token, "writer-with-store"))
-            if is_new:
+    def _open_node_port(self, service: Ref, helper: str, move: str, token: str) -> int:
+        """Returns the port of the nodes that leads to the Pod of this name."""
+        selector = {COPY_LABEL: helper}
+        if value_at(self._own(service, move).object, "spec.selector") not in (None, selector):
+            self.delete(service, part(token, "other"))
+        spec = {"type": "NodePort", "selector": selector, "ports": [{"port": COPY_PORT}]}
+        self._create_if_missing(service, move, flatten(spec, "spec"), token)
+        ports = self.wait_for(lambda: value_at(self.systems[service.system].read(service).object, "spec.ports"), f"{service} has no port")
+        return int(ports[0]["nodePort"])
+
+    def _start_writer(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
+        claim = copy.written_claim
+        self.refuse_other_users(copy.writer, claim.name)  # files that arrive replace those of the volume
+        if self._is_gone(copy.writer):
+            place = self._prepare_place(copy, move, sent, token) if "store" in sent else KeptPlace()
+            pod = copy_pods.writer(copy.helper, claim.name, sent, claim.system, "restore" if copy.name == RESTORE else "receive", place)
+            self._start_program(copy, claim.system, move, pod, token)
+
+    def _prepare_place(self, copy: Pass, move: str, sent: Fields, token: str) -> KeptPlace:
+        """Collects the facts for `kept_place`. It creates the store if that is wanted, and deletes a useless one that cannot have files."""
+        store = Store(self.kube(copy.writer.system), copy.written_claim, sent["folders_of_app"], sent["store_size"])
+        name = store.ref.name
+        named = sent["keep_in"]
+        unusable = dict(sent["unusable"])
+        if named and self._is_gone(replace(store.ref, name=named)):
+            unusable[named] = f"namespace {copy.namespace} on K3s has no claim {named}, which `keep-replaced-in` names"
+        if name in unusable:
+            is_new = sent["is_first"] and value_at(store.kube.read(store.ref).object, MADE_BY_FIELD) == move
+            if is_new or not store.has_volume():
                 self._delete_store(store, token)
-            self.wait_for(partial(self._is_gone, writer), f"{writer} is not deleted")
-        return str(why)
+        elif why := store.flaw() or (wanted_claim(sent["store"], named, name) == name and self._create_store(store, move, token)):
+            unusable[name] = why
+        return kept_place(sent["store"], named, name, unusable, why_full=sent["why_full"], has_volume=store.has_volume())
 
     def _create_store(self, store: Store, move: str, token: str) -> str:
         """Returns why the cluster refuses it, or ""."""
@@ -358,15 +417,12 @@ class Copies(HelperPods):
         for kind, content in (("Secret", {"stringData.key": key}), ("ConfigMap", files), ("Pod", pod)):
             self._create_if_missing(replace(copy.pod(side), kind=kind), move, content, part(token, f"{side}-{kind}"))
 
-    def _address_of_receiver(self, copy: Pass) -> str:
-        """Where the other cluster reaches the receiver: a port of its node. Empty while it has none."""
-        system, ref = self.systems[copy.receiver], copy.pod(copy.receiver)
-        pod = system.read(ref).object
+    def _host_of_receiver(self, copy: Pass) -> str:
+        """The address of its node; "" while it has none."""
+        pod = self.systems[copy.receiver].read(copy.writer).object
         if failure := failure_of_pod(pod).text:
             raise SendRefused(0, "Failed", f"its Pod on the {copy.receiver} {failure}")
-        host = value_at(pod, "status.hostIP")
-        ports = value_at(system.read(replace(ref, kind="Service")).object, "spec.ports") if host else None
-        return f"{host}:{ports[0]['nodePort']}" if ports else ""
+        return str(value_at(pod, "status.hostIP") or "")
 
 
 def copies_of(context: Context) -> Copies:

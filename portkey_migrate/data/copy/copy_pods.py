@@ -10,7 +10,7 @@ from typing import Any
 from portkey_migrate.apps.storage.helper_pods import DEADLINE, placed
 from portkey_migrate.core.cluster.names import COPY_LABEL, FENCE, MADE_BY, WITHOUT_HELPER_PODS
 from portkey_migrate.core.model import Fields, escape_key, unflatten, value_at
-from portkey_migrate.data.copy.store import PREFERRED, REQUIRED
+from portkey_migrate.data.copy.kept_place import REQUIRED, KeptPlace, wanted_claim
 from portkey_migrate.data.copy.volume_copy import ENVIRONMENT
 
 CONTAINER = "copy"
@@ -18,10 +18,13 @@ KEPT_IN = "/kept"  # where a receiver has the claim that `keep-replaced-in` name
 STORED_IN = "/store"  # and where it has the store
 #: The annotation of a receiver that says why it has no store.
 WHY_NO_STORE = f"metadata.annotations.{escape_key('portkey-migrate.io/no-store')}"
+#: The annotation of a receiver before which no other one of its copy has run.
+IS_FIRST = f"metadata.annotations.{escape_key('portkey-migrate.io/first-writer')}"
 #: The annotation of the sender that asks for a pass. The kubelet writes it to a file at once, while a ConfigMap can take a minute.
 REQUEST = "portkey-migrate.io/pass"
 REQUEST_FIELD = f"metadata.annotations.{escape_key(REQUEST)}"
 _LABEL_FIELD = f"metadata.labels.{escape_key(COPY_LABEL)}"
+_HOST_IP = {"name": "HOST_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}
 
 
 def sender(helper: str, claim: str, sent: Fields, side: str, request: str) -> Fields:
@@ -31,20 +34,20 @@ def sender(helper: str, claim: str, sent: Fields, side: str, request: str) -> Fi
     return {REQUEST_FIELD: request, **_pod(helper, claim, sent, side, arguments, {"request": {"downwardAPI": {"items": [item]}}})}
 
 
-def writer(helper: str, claim: str, sent: Fields, side: str, command: str, store: str) -> Fields:
-    """`command`: `receive` or `restore`. `store`: the name of that claim, or ""."""
-    claims = {"kept": sent.get("keep_in"), "store": store}
-    arguments = [command, *(["--store", STORED_IN] if store else [])]
-    if sent.get("keep_in"):
-        arguments += ["--keep-in", KEPT_IN]
-    elif store and wants_store(sent):
-        arguments += ["--keep-in", STORED_IN]
-    volumes = {name: {"persistentVolumeClaim": {"claimName": other}} for name, other in claims.items() if other}
-    return _pod(helper, claim, sent, side, arguments, volumes)
-
-
-def wants_store(sent: Fields) -> bool:
-    return sent.get("store") in (REQUIRED, PREFERRED)
+def writer(helper: str, claim: str, sent: Fields, side: str, command: str, place: KeptPlace) -> Fields:
+    """`command`: `receive` or `restore`."""
+    arguments = [command]
+    claims = {}
+    if place.store:
+        claims[STORED_IN] = place.store
+        arguments += ["--store", STORED_IN]
+    if place.keep_in:
+        path = STORED_IN if place.keep_in == place.store else KEPT_IN
+        claims[path] = place.keep_in
+        arguments += ["--keep-in", path]
+    volumes = {path.lstrip("/"): {"persistentVolumeClaim": {"claimName": other}} for path, other in claims.items()}
+    annotations = {WHY_NO_STORE: place.why_in_volume, IS_FIRST: "true" if sent.get("is_first") else ""}
+    return {**_pod(helper, claim, sent, side, arguments, volumes), **{path: value for path, value in annotations.items() if value}}
 
 
 def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[str], more: Mapping[str, Mapping[str, Any]]) -> Fields:
@@ -64,7 +67,7 @@ def _pod(helper: str, claim: str, sent: Fields, side: str, arguments: Sequence[s
         "workingDir": "/program",
         "command": ["python3", "-B", "-m", "volume_copy"],
         "args": ["--folder", "/volume", "--key", "/key/key", "--state", "/state", *arguments],
-        "env": [{"name": name, "value": value} for name, value in ENVIRONMENT.items()],
+        "env": [*({"name": name, "value": value} for name, value in ENVIRONMENT.items()), _HOST_IP],
         "volumeMounts": [{"name": name, "mountPath": path, "readOnly": name not in written} for name, path in paths.items()],
     }
     spec = {"containers": [container], "volumes": [{"name": name, **source} for name, source in volumes.items()]}
@@ -77,15 +80,23 @@ def claim_at(pod: Mapping[str, Any] | None, path: str) -> str:
     return str(value_at(volume, "persistentVolumeClaim.claimName") or "")
 
 
-def fits(receiver: Mapping[str, Any], sent: Fields) -> bool:
-    """Whether a receiver has the place for kept files that a pass asks for."""
-    if claim_at(receiver, KEPT_IN) != sent.get("keep_in", ""):
+def keeps_in(writer: Mapping[str, Any] | None) -> str:
+    """The claim in which a writer keeps files; "" for the app's volume."""
+    for container in value_at(writer, "spec.containers") or ():
+        if "--keep-in" in (arguments := container.get("args", ())):
+            return claim_at(writer, arguments[arguments.index("--keep-in") + 1])
+    return ""
+
+
+def fits(receiver: Mapping[str, Any], sent: Fields, store: str) -> bool:
+    """Whether a receiver has the place for kept files that a pass asks for, or has had to do without it."""
+    if sent.get("replaces"):
         return False
-    is_any_place_right = value_at(sent, "request.discard") and value_at(receiver, "status.phase") == "Running"
-    if is_any_place_right or (sent.get("store") == PREFERRED and value_at(receiver, WHY_NO_STORE)):
+    if value_at(sent, "request.discard") and value_at(receiver, "status.phase") == "Running":
         return True
-    keeps_in_store = any(container.get("args", [])[-2:] == ["--keep-in", STORED_IN] for container in value_at(receiver, "spec.containers") or ())
-    return keeps_in_store == wants_store(sent)
+    wanted = wanted_claim(sent.get("store", ""), sent.get("keep_in", ""), store)
+    may_do_without = sent.get("store") != REQUIRED and wanted in (store, *sent.get("unusable", ()))
+    return keeps_in(receiver) == wanted or (may_do_without and bool(value_at(receiver, WHY_NO_STORE)))
 
 
 # ---- the same as commands, for the rollback runbook ----

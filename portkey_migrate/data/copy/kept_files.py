@@ -27,6 +27,7 @@ class KeptFiles:
 
     context: Context
     claim: Ref  # of the app, on the side that is written
+    store_size: int = 0
 
     @property
     def named_claim(self) -> str:
@@ -40,7 +41,7 @@ class KeptFiles:
             mounted = {volume.claim for volume in inventory_of(self.context).volumes if volume.namespace == self.claim.namespace}
             return f"it mounts claim {self.named_claim}, which `keep-replaced-in` names" if self.named_claim in mounted else ""
         side = self.claim.system
-        return Store(kube_of(self.context, side), self.claim, folders_of_app(self.context, side)).obstacle()
+        return Store(kube_of(self.context, side), self.claim, folders_of_app(self.context, side), self.store_size).obstacle()
 
     def forecast(self, why: str) -> str:
         """The sentences for a question."""

@@ -6,13 +6,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, is_for_one_pod, may_be_anywhere, node_of_app, place_of_app
-from portkey_migrate.apps.workloads.pod_problems import explain
+from portkey_migrate.apps.storage.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, kept_files, value_at
+from portkey_migrate.core.model.losses import EDITION_6
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
@@ -33,9 +35,11 @@ from portkey_migrate.data.copy.copies import (
     Pass,
     copies_of,
 )
-from portkey_migrate.data.copy.copy_pods import STORED_IN, name_by_hand
+from portkey_migrate.data.copy.copy_pods import STORED_IN, keeps_in, name_by_hand
+from portkey_migrate.data.copy.kept_claims import ClaimFailures, is_first_writer
 from portkey_migrate.data.copy.kept_files import KeptFiles
-from portkey_migrate.data.copy.store import CLAIM, IF_IT_EXISTS, PREFERRED, REQUIRED, folders_of_app, store_of
+from portkey_migrate.data.copy.kept_place import PREFERRED, REQUIRED, WAIVED
+from portkey_migrate.data.copy.store import CLAIM, folders_of_app, size_for, store_of
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.data.copy.volume_copy.tree import WORK
 from portkey_migrate.data.volumes.claims import MakeClaim, spec_of_copy
@@ -47,6 +51,7 @@ NO_ROOM_TO_KEEP = "no-room-to-keep"
 _CONFIRMATIONS = {"source-is-empty": MAY_BE_EMPTY, "other-volume": COPY_ANYWAY}
 #: With `seal`, the receiver ends after the pass, so the app can start without waiting for a Pod.
 _REQUESTS = {LAST: {"pass": "last", "seal": True}}
+_STORE_SIZE = "store_size"  # a value of a result: the bytes of a store for the files that the pass has seen
 _LONGEST_PAUSE = 2.0  # seconds between two looks at the progress
 _FIRST_REMINDER = 0.7  # seconds; a request usually arrives in 0.2
 _USUAL_START = 10.0  # seconds until a receiver listens, and its node port leads to it
@@ -125,6 +130,10 @@ class CopyVolume(_OfPass):
         sent["target"] = node_of_app(context, "target", self.namespace, self.claim) or place_of_app(context, "target", self.namespace, self.claim)
         sent["request"] = {**_REQUESTS.get(self.copy, {"pass": "early"}), **self._options(context)}
         sent["reminds"] = self._is_unheard(context)
+        if self.copies_back:
+            sent["target"].pop("volumes", None)  # they exist, and naming one can attach it to another node than its own sender's
+        elif self.copy == AGAIN:
+            sent["tries_return"] = True
         first = context.changes.get(f"copy-{FIRST}:source/{self.label}")
         # The sender has to outlive the stop of the app. A rollback has no `KeepSender`, and the role of an earlier release may not allow it.
         if self.copy == LAST or (self.copies_back and self.copy == TIMED) or (first is not None and "request" not in first.sent_only):
@@ -134,16 +143,32 @@ class CopyVolume(_OfPass):
         return sent
 
     def kept_files(self, context: Context) -> KeptFiles:
-        return KeptFiles(context, self._pass.written_claim)
+        return KeptFiles(context, self._pass.written_claim, self._store_size(context))
+
+    def has_written_nothing(self, context: Context) -> bool:
+        """Of a copy back that was begun."""
+        return copies_of(context).has_written_nothing(self._pass)
+
+    def _store_size(self, context: Context) -> int:
+        """For the files on K3s. 0: they were not measured, as by an earlier release, or the store is for those on Talos."""
+        result = context.results.get(f"copy-{LAST}:source/{self.label}") if self._pass.writer.system == "source" else None
+        return int(result.values.get(_STORE_SIZE, 0)) if result is not None else 0
+
+    def _need_of_store(self, context: Context) -> str:
+        """No downtime waits for an operator because of a store, and a move says in its question that it has none."""
+        if self.overwrites or self.keeps_in_volume:
+            return WAIVED
+        return REQUIRED if self.copies_back and self.copy != LAST and not context.migration.is_down() else PREFERRED
 
     def _place_for_kept_files(self, context: Context) -> dict[str, Any]:
-        """No downtime waits for an operator because of a store, and a move says in its question that it has none."""
-        sent = {"store": PREFERRED, "folders_of_app": folders_of_app(context, self._pass.sides()[0])}
-        if named := self.kept_files(context).named_claim:
-            return {**sent, "store": IF_IT_EXISTS, "keep_in": named}
-        if self.overwrites or self.keeps_in_volume:
-            return {**sent, "store": IF_IT_EXISTS}
-        return {**sent, "store": REQUIRED} if self.copies_back and self.copy != LAST else sent
+        return {
+            "store": self._need_of_store(context),
+            "store_size": self._store_size(context),
+            "keep_in": self.kept_files(context).named_claim,
+            "folders_of_app": folders_of_app(context, self._pass.writer.system),
+            "is_first": is_first_writer(self._pass, context),
+            **ClaimFailures.of(self._pass, context).fields(),
+        }
 
     def _options(self, context: Context) -> dict[str, Any]:
         """A copy keeps what it replaces, unless the receiver only has an earlier copy."""
@@ -176,14 +201,12 @@ class CopyVolume(_OfPass):
         has_started = any(name.startswith(("scale-up:target/", "unsuspend:target/", "keep-off:target/")) for name in recorded_changes)
         return self.copies_back and self.copy == LAST and has_started
 
-    def replacement(self) -> list[Step]:
+    def replacement(self, *, has_written: bool = True) -> list[Step]:
         """For a copy back that was begun and is given up: the steps that return the volume of K3s to its own files, without Talos."""
-        receivers = [EndReceiver(self.namespace, self.claim, self.sender, copy, self.qualified) for copy in (AGAIN, LAST)]
-        return [
-            *receivers,
-            CopyVolume(self.namespace, self.claim, "source", RESTORE, self.qualified),
-            EndCopy(self.namespace, self.claim, "source", RESTORE, self.qualified),
-        ]
+        steps: list[Step] = [EndReceiver(self.namespace, self.claim, self.sender, copy, self.qualified) for copy in (AGAIN, LAST)]
+        if has_written:
+            steps += [step(self.namespace, self.claim, "source", RESTORE, self.qualified) for step in (CopyVolume, EndCopy)]
+        return steps
 
     def _earlier_node(self, context: Context) -> Fields:
         """The node on which the app has run on K3s. A volume that can be attached to any node must not wait for one that may have left K3s."""
@@ -212,7 +235,10 @@ class CopyVolume(_OfPass):
         status = value_at(seen.object, "status")
         if status is None:
             return seen
-        is_useless = status.get("error") or status.get("lost") or value_at(seen.object, MADE_BY_FIELD) != context.key
+        failures = ClaimFailures.of(self._pass, context)
+        failures.needs_new_writer |= status["line"].get("reason") == KEPT_IS_MISSING  # the claim may have been repaired
+        has_failed = status.get("error") or status.get("lost") or status["is_overdue"]
+        is_useless = has_failed or failures.needs_new_writer or value_at(seen.object, MADE_BY_FIELD) != context.key
         return Observation(None) if is_useless or (self._is_unheard(context) and "id" not in status["line"]) else seen
 
     def _is_unheard(self, context: Context) -> bool:
@@ -236,18 +262,51 @@ class CopyVolume(_OfPass):
             is_in_the_way = may_be_anywhere(context, self.namespace, self.claim, self.sender)
             return super().verify(change, context) if is_in_the_way else ok("its Pod is being deleted")
         context.observations.pop(f"unheard:{self.name}", None)
-        seen = context.get(change.ref)
-        if seen.object is None or change.compare(seen) != "after":
-            return block(f"its Pod on the {self.sender} was deleted", "", **{SEND_AGAIN: True})
-        status = seen.object["status"]
+        ClaimFailures.of(self._pass, context).needs_new_writer = False
+        status = self._status(change, context)
         if status.get("done"):
             return self._result(status, context)
-        if error := status.get("error"):
-            reason = status["line"].get("reason", "")
-            return block(f"{error.rstrip('.')}{self._remedy(reason, change, context)}", reason=reason)
+        if status.get("error"):
+            return self._after_error(status, change, context)
         if lost := status.get("lost"):
             return self._after_loss(lost, status.get("cause", ""))
-        return self._while_running(status, context)
+        return self._while_pending(status, context) or self._while_running(status, context)
+
+    def _status(self, change: Change, context: Context) -> Mapping[str, Any]:
+        seen = context.get(change.ref)
+        status = value_at(seen.object, "status") if change.compare(seen) == "after" else copies_of(context).status_before_sender(self._pass)
+        return status or {"lost": f"its Pod on the {self.sender} was deleted"}
+
+    def _after_error(self, status: Mapping[str, Any], change: Change, context: Context) -> CheckResult:
+        reason = status["line"].get("reason", "")
+        error = status["error"].rstrip(".")
+        store = store_of(self._pass.written_claim).name
+        if reason == NO_ROOM_TO_KEEP and context.migration.is_down() and keeps_in(context.get(self._pass.writer).object) == store:
+            return self._go_on_without(ClaimFailures.of(self._pass, context).give_up_full_store(store, error), context)
+        if reason == "no-connection":
+            receiver = pending_pod(context, self._pass.writer)
+            error += f". {receiver}" if receiver else f". That is the node port of {self._pass.service}"
+        return block(f"{error}{self._remedy(reason, change, context)}", reason=reason)
+
+    def _while_pending(self, status: Mapping[str, Any], context: Context) -> CheckResult | None:
+        """None when all Pods of the pass that exist have started."""
+        if self.sender in status["pending"] and self.is_missing(context):
+            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
+        pods = [pod for side in status["pending"] if (pod := pending_pod(context, self._pass.pod(side))) is not None]
+        for pod in pods:
+            if why := ClaimFailures.of(self._pass, context).give_up_claim(pod, context):
+                return self._go_on_without(why, context)
+            if (failure := pod.failure(context)) is not None:
+                return failure
+        return not_yet("; ".join(map(str, pods)), None, "the files to arrive", **{RETRY_AFTER: self._pause(context)}) if pods else None
+
+    def _go_on_without(self, why: str, context: Context) -> CheckResult:
+        """The next attempt asks `kept_place` again. The engine prints the message of a block first."""
+        named = self.kept_files(context).named_claim
+        has_other_claim = named and named not in ClaimFailures.of(self._pass, context).unusable
+        if has_other_claim or self._need_of_store(context) != PREFERRED:
+            return not_yet(why, None, "the files to arrive", **{SEND_AGAIN: True})
+        return block(f"{why}. Warning: old files now stay in the volume, where the app can read them", "", **{SEND_AGAIN: True})
 
     def _after_loss(self, lost: str, cause: str) -> CheckResult:
         if cause == "memory":
@@ -257,8 +316,8 @@ class CopyVolume(_OfPass):
         return block(lost, "", **{SEND_AGAIN: True})
 
     def _while_running(self, status: Mapping[str, Any], context: Context) -> CheckResult:
-        if status["phase"] == "Pending" and self.is_missing(context):
-            return block(f"claim {self.namespace}/{self.claim} was deleted on the {self.sender}")
+        if status.get("needs_sender"):
+            return not_yet("the pass is starting", None, "the files to arrive", **{SEND_AGAIN: True})
         if status["forbidden"] and self.effect == "" and self.copy != RESTORE:
             return warn(f"left to the last pass, because {status['unread']}", "apply the roles that `migrate roles` prints")
         line, is_hidden = status["line"], status["unread"] and status["phase"] != "Pending"
@@ -284,11 +343,14 @@ class CopyVolume(_OfPass):
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:
             text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
+            values[_STORE_SIZE] = size_for(line["entries"], line["bytes"])
+        if line.get("no_return"):
+            return self._without_return(line["no_return"], context)
         seen = self._exposed_files(line)
         values |= {kept_files.EXPOSED: seen} if seen else {}
         if self.copy == TIMED and not self.copies_back:
             warnings += self._warnings_of_exposed_files(seen, context)
-            values |= self._forecast(status, context)
+            values |= self._forecast(status, values.get(_STORE_SIZE, 0), context)
         fix = ""
         if line.get("kept"):  # a rollback names it at its end
             where, fix = self._where_kept(status, context)
@@ -297,6 +359,13 @@ class CopyVolume(_OfPass):
             values |= {kept_files.STORE: store_of(self._pass.written_claim).name} if STORED_IN in folders else {}
             text = text if self.copies_back else where
         return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings])).changed(fix=Fix(to_copy=fix))
+
+    def _without_return(self, problem: str, context: Context) -> CheckResult:
+        what = f"a rollback could not copy claim {self.label} back, because Pods on Talos do not reach {self._pass.return_service}"
+        fix = "let Pods on Talos reach all node ports of K3s (TCP 30000-32767 by default)"
+        return known_loss(
+            context, "copy-back", f"{what}: {copies_of(context).for_display(self._pass.pod(self.sender), problem)}", fix, edition=EDITION_6
+        )
 
     def _exposed_files(self, line: Mapping[str, Any]) -> dict[str, list[str]]:
         """By side, the kept files that the program has seen in the volume."""
@@ -311,12 +380,12 @@ class CopyVolume(_OfPass):
             found += [kept_files.Exposed(side, claim, name) for name in names]
         return [kept_files.warning(found)] if found else []
 
-    def _forecast(self, status: Mapping[str, Any], context: Context) -> dict[str, str]:
+    def _forecast(self, status: Mapping[str, Any], store_size: int, context: Context) -> dict[str, str]:
         """What the question of a move says if this copy, or that of a rollback, has no store."""
         sentences = []
         if why := status["why_no_store"]:
             sentences.append(self.kept_files(context).forecast(why))
-        of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim))
+        of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim), store_size)
         if why := of_rollback.why_exposed():  # an automatic rollback asks nobody
             sentences.append(of_rollback.forecast(why))
         return {FOR_THE_QUESTION: " ".join(sentences)} if sentences else {}
@@ -341,20 +410,20 @@ class CopyVolume(_OfPass):
         return ". ".join(sentences), context.migration.as_script(f"delete-{self.namespace}_{self.claim}-{context.key}", command)
 
     def _start_of(self, warning: str, reason: str, context: Context) -> str:
-        """Why no files arrive yet."""
-        pods = [(ref, context.get(ref).object) for ref in map(self._pass.pod, self._pass.sides())]
-        problems = [f"on the {ref.system}: {why}" for ref, pod in pods if pod is not None and (why := explain(context, ref, [pod])[0])]
-        is_early = context.seconds_since(f"began:{self.name}") < _USUAL_START
-        if reason == "no-connection" and (is_early or value_at(pods[0][1], "status.phase") == "Pending"):
-            warning = f"its Pod on the {self._pass.receiver} is starting"
-        return "; ".join([warning or "the pass is starting", *problems])
+        """Why no files arrive yet, although both Pods run."""
+        if reason != "no-connection":
+            return warning or "the pass is starting"
+        if context.seconds_since(f"began:{self.name}") < _USUAL_START:
+            return f"its Pod on the {self._pass.receiver} is starting"
+        return f"{self._pass.service}: {warning}"
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
         """What the operator can do about an error of the program."""
         if reason == NO_ROOM_TO_KEEP and self.copies_back:
-            return ". Free some room on K3s, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
+            return ". Free some room on K3s, enlarge the claim for kept files, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
         if reason == KEPT_IS_MISSING:
             where = f". It was in claim {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` has named"
+            where += "".join(f", and {why}" for why in ClaimFailures.of(self._pass, context).unusable.values())
             way_out = f". If that is gone, delete the folder {WORK} of the volume, which then keeps a mix of old and new files"
             return where if self.copies_back else where + way_out
         if reason in ("no-room", NO_ROOM_TO_KEEP):

@@ -5,6 +5,7 @@ The first copy that keeps files creates it, and later ones use it again. No reci
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -16,18 +17,25 @@ from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_default_class
 from portkey_migrate.core.cluster.workloads import pod_spec
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Fields, Ref, flatten, value_at
+from portkey_migrate.core.sizes import GIB, MIB
 from portkey_migrate.core.steps import inventory_of
+from portkey_migrate.data.copy.kept_place import NO_STORE
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.systems.kube.claims import refusal_of_claim
+from portkey_migrate.systems.kube.quantities import value_of
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
 
 CLAIM = "PersistentVolumeClaim"
-#: What a pass asks for: it fails without a store, it does without one if it has to, or it only mounts one that exists.
-REQUIRED, PREFERRED, IF_IT_EXISTS = "required", "preferred", "if-it-exists"
-#: The `reason` of the refusal of a pass that requires a store.
-NO_STORE = "NoStore"
+_BLOCK = 4096  # bytes that a file can take beyond its size
+_MARGIN = 1.5  # the program demands a quarter more than it keeps, and a file system needs room too
+_RESERVE = 512 * MIB  # XFS has no smaller file system than 300 MiB
+
+
+def size_for(entries: int, size: int) -> int:
+    """The bytes of a store that can take all files of a volume."""
+    return int(_MARGIN * (size + entries * _BLOCK)) + _RESERVE
 
 
 def store_of(claim: Ref) -> Ref:
@@ -41,6 +49,7 @@ class Store:
     kube: Kube
     claim: Ref  # of the app
     folders_of_app: Collection[str] = ()
+    size: int = 0  # bytes. 0: not known
 
     @property
     def ref(self) -> Ref:
@@ -88,15 +97,23 @@ class Store:
         return fields
 
     def _spec(self) -> dict[str, Any]:
-        """A store has the size of the app's claim, because a copy can replace all of it."""
+        """Some classes reserve the whole size. A store gets that of the app's claim only if it may need it, or if a LimitRange demands more."""
         claim = self.kube.read(self.claim).object
+        most = value_at(claim, "spec.resources.requests.storage")
+        spec = {"storageClassName": self._class_for(claim), "accessModes": ["ReadWriteOnce"]}
+        gibibytes = math.ceil(self.size / GIB)
+        smaller = {**spec, "resources": {"requests": {"storage": f"{gibibytes}Gi"}}}
+        if most and 0 < gibibytes * GIB < value_of(most) and not refusal_of_claim(self.kube, self.ref, smaller):
+            return smaller
+        return {**spec, "resources": {"requests": {"storage": most}}}
+
+    def _class_for(self, claim: Mapping[str, Any] | None) -> str:
         classes = {found["metadata"]["name"]: found for found in self.kube.list("StorageClass")[0]}
         volumes = (found["spec"] for found in self.kube.list("PersistentVolume")[0])
         waiting = {spec.get("storageClassName") for spec in volumes if not spec.get("claimRef")}  # the store would get somebody's volume
         for name in (value_at(claim, "spec.storageClassName"), *(name for name, found in classes.items() if is_default_class(found))):
             if name in classes and name not in waiting and creates_new_volumes(classes[name]):
-                size = value_at(claim, "spec.resources.requests.storage")
-                return {"storageClassName": name, "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+                return str(name)
         raise SendRefused(0, NO_STORE, f"neither the StorageClass of claim {self.claim.name} nor a default one is certain to create a new volume")
 
 

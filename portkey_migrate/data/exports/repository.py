@@ -21,6 +21,7 @@ from typing import Any, Final, TypedDict, cast
 
 from portkey_migrate.apps.earlier_releases.quota_scope import scope_earlier_fence
 from portkey_migrate.apps.storage.helper_pods import EXPORT_LABEL, PAUSE, HelperPods, failure_of_pod, part, placed
+from portkey_migrate.apps.storage.helper_starts import is_overdue
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import DEFAULT_IMAGES, EXPORT_IMAGE
@@ -146,7 +147,8 @@ class Exports(HelperPods, System):
             return Observation(None)
         phase = value_at(pod.object, "status.phase")
         problem = self._first_error(job) if phase == "Failed" else ""
-        fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": {"phase": phase, "problem": problem}}
+        status = {"phase": phase, "problem": problem, "is_overdue": is_overdue(pod, self.clock.now())}
+        fields = {"metadata": {"annotations": value_at(pod.object, "metadata.annotations") or {}}, "status": status}
         return Observation(fields, pod.version, pod.uid, pod.deleting)
 
     def objects(self) -> str:
@@ -207,7 +209,7 @@ class Exports(HelperPods, System):
             self.refuse_other_users(job.pod, job.claim)
         self._prepare()
         old = self.systems[job.side].read(job.pod)
-        if old.object is not None and not _is_same_run(old, job, made_by):
+        if old.object is not None and (is_overdue(old, self.clock.now()) or not _is_same_run(old, job, made_by)):
             if job.what == TRIAL:
                 self._discard_failed_trial(job, token)
             self.delete(job.pod, part(token, "replace"))
@@ -221,7 +223,8 @@ class Exports(HelperPods, System):
 
     def _discard_failed_trial(self, job: Job, token: str) -> None:
         """The next trial gets a new volume. This one can be full: restic fills the holes of a sparse file that it restores a second time."""
-        if value_at(self.systems["source"].read(job.pod).object, "status.phase") == "Failed":
+        pod = self.systems["source"].read(job.pod)
+        if value_at(pod.object, "status.phase") == "Failed" or is_overdue(pod, self.clock.now()):
             self.delete(job.trial_claim, part(token, "discard"))
 
     def _content(self, job: Job, ref: Ref, sent: Fields) -> Fields:

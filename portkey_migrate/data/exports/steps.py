@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.storage.helper_pods import PATIENCE, may_be_anywhere, node_of_app, place_of_app
-from portkey_migrate.apps.workloads.pod_problems import explain
+from portkey_migrate.apps.storage.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import EXPORT_IMAGE, helper_image
@@ -31,6 +31,7 @@ class _Job(Step):
     verbs: ClassVar[tuple[str, ...]] = ()
     timeout = 86_400.0
     send_timeout = PATIENCE
+    retry = Retry.RENEWED  # the plan can name another image, and the app can have restarted on another node
     what: ClassVar[str] = ""
     namespace: str
     claim: str
@@ -50,9 +51,9 @@ class _Job(Step):
         return {MADE_BY_FIELD: context.key}
 
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        """A Pod that has failed counts as missing, so that a repeated command starts another one."""
+        """A Pod that has failed or does not start counts as missing, so that a repeated command starts another one."""
         seen = super().observe(ref, context, attempted=attempted)
-        return Observation(None) if value_at(seen.object, "status.problem") else seen
+        return Observation(None) if value_at(seen.object, "status.problem") or value_at(seen.object, "status.is_overdue") else seen
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         seen = context.get(change.ref)
@@ -61,11 +62,12 @@ class _Job(Step):
         status = seen.object["status"]
         if status["problem"]:
             return block(str(status["problem"]))
+        if status["phase"] == "Pending" and (pod := pending_pod(context, self._job.pod)) is not None:
+            return pod.failure(context) or not_yet(str(pod), None, "restic", **{RETRY_AFTER: _PAUSE})
         output = exports_of(context).output(self._job.pod, "restic")
         line: Mapping[str, Any] = next((record for record in reversed(output["records"]) if record.get("message_type") in ("status", "summary")), {})
         if status["phase"] != "Succeeded":
-            pod = self._job.pod
-            progress = ", ".join(_progress(line)) or explain(context, pod, [context.get(pod).object or {}])[0] or "its Pod is starting"
+            progress = ", ".join(_progress(line)) or "its Pod is starting"
             pause = min(max(line.get("seconds_remaining", 0) / 20, _PAUSE), _LONGEST_PAUSE)
             share = {PROGRESS: _bytes_done(line) / line["total_bytes"]} if line.get("message_type") == "status" and line.get("total_bytes") else {}
             return not_yet(progress, None, "restic", **{RETRY_AFTER: pause}, **share)
@@ -82,7 +84,6 @@ class BackUpVolume(_Job):
     """Saves the files of a volume. restic sends only what the repository does not have yet."""
 
     kind = "back-up-volume"
-    retry = Retry.RENEWED  # the app can have restarted on another node
     what: ClassVar[str] = BACKUP
 
     def sent_only(self, context: Context) -> Fields:

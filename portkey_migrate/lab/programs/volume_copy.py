@@ -35,6 +35,8 @@ _COPY, _COMPARE = (4e-4, 8.3e-9), (2e-4, 7.3e-9)
 #: How much of a volume a pass has to copy again if the one before it is complete, and to read again if that one has compared all files.
 _CHANGED = 0.01
 _REQUEST, _DELIVERY = "portkey-migrate.io/pass", 0.15  # the annotation, and the seconds until the kubelet has written it to its file
+_KEPT_IS_MISSING = "The unfinished copy keeps files in a folder of another volume, which is not mounted"
+_RETURN_PATIENCE = 30.0  # seconds
 
 
 class Size(NamedTuple):
@@ -84,8 +86,11 @@ class VolumeCopy(Program):
             return Exit(WRONG_ARGUMENTS)
         problem = self._problem(world)
         if not problem and self.options.side == "restore":
+            if self._lacks_kept_files(world):
+                self._write(error=_KEPT_IS_MISSING, reason="kept-is-missing")
+                return Exit(FAILED)
             if volumes.restore(world, self.data):
-                self._write(phase="restored", **self._about_kept_files())
+                self._write(phase="restored", **self._end_keeping(world))
                 return Exit(0)
             problem = "The unfinished copy has not kept the earlier files"
         if problem:
@@ -119,9 +124,26 @@ class VolumeCopy(Program):
                 return str((secret or {}).get("data", {}).get(name, ""))
         return ""
 
-    def _about_kept_files(self) -> Object:
-        """The lab keeps nothing beyond the end of a copy."""
-        return {"store_is_empty": True} if getattr(self.options, "store", None) else {}
+    def _place(self, world: Simulation, option: str) -> str:
+        """The volume at `--store` or `--keep-in`, or ""."""
+        path = getattr(self.options, option, None)
+        return volumes.mounted_at(world, self.cluster, self.pod, path) if path else ""
+
+    def _lacks_kept_files(self, world: Simulation) -> bool:
+        return not world.folders.keeping.get(self.data, set()) <= {self.data, self._place(world, "store"), self._place(world, "keep_in")}
+
+    def _end_keeping(self, world: Simulation) -> Object:
+        """The fields of the last line. Apps in the lab only add files, unless the world says that they replace some."""
+        places = world.folders.keeping.pop(self.data, set())
+        if not world.folders.apps_replace_files:
+            places = set()
+        world.folders.with_kept_files |= places
+        store = self._place(world, "store")
+        fields: Object = {"store_is_empty": store not in world.folders.with_kept_files} if store else {}
+        folders = [self.options.store] if store in world.folders.with_kept_files else []
+        folders += [".portkey-migrate-kept-lab.tar"] if self.data in places else []
+        kept = [{"folder": folder, "files": 1, "bytes": 4096} for folder in folders]
+        return {**fields, "kept": kept[0], "also_kept": kept[1:]} if kept else fields
 
     def _write(self, **fields: Any) -> None:
         self.log.append(json.dumps({**({"id": self.request["id"]} if "id" in self.request else {}), **fields}))
@@ -171,11 +193,16 @@ class VolumeCopy(Program):
         self.content = volumes.content(world, self.data)
         if not self.content and volumes.content(world, receiver.data) and not self.request.get("allow_empty"):
             return self._failed(now, "The source is empty, but this volume holds files and folders. Nothing was deleted", "source-is-empty")
+        if receiver._lacks_kept_files(world) and not self.request.get("discard"):
+            return self._failed(now, _KEPT_IS_MISSING, "kept-is-missing")
         self.receiver, self.asked_at, self.patient_until = receiver, now, now + self.request.get("patience", 300.0)
         if self.request.get("discard"):
             world.folders.before_copy.pop(receiver.data, None)
+            world.folders.keeping.pop(receiver.data, None)
         elif self.request.get("keep"):  # what it replaces, from its first pass on
             world.folders.before_copy.setdefault(receiver.data, volumes.content(world, receiver.data))
+            place = receiver._place(world, "keep_in") or receiver.data
+            world.folders.keeping.setdefault(receiver.data, set()).add(place)
         arrived = volumes.begin_copy(world, receiver.data, (receiver.cluster, receiver.pod["spec"]["nodeName"]))
         self.has_index = self.has_index or (self.options.side == "serve" and not arrived)  # it computes the checksums of what it sends
         self._begin(now, "send", world.folders.scan_seconds + max(1.0 - arrived, _CHANGED) * self._size(world).seconds(_COPY))
@@ -190,7 +217,18 @@ class VolumeCopy(Program):
             is_known = self.has_index or self.request.get("since_mark") or self.receiver.data in world.folders.compared
             self._begin(now, "compare", (_CHANGED if is_known else 1.0) * self._size(world).seconds(_COMPARE))
             return now
+        if self._why_no_return(world) and now < self.ends + _RETURN_PATIENCE:
+            return now + 0.5
         return self._end_pass(world, now)
+
+    def _why_no_return(self, world: Simulation) -> str:
+        if not (port := self.request.get("return_port")) or self.receiver is None:
+            return ""
+        host = node_ip(world, self.cluster, self.pod["spec"]["nodeName"])
+        caller = node_ip(world, self.receiver.cluster, self.receiver.pod["spec"]["nodeName"])
+        found = connect(world, self.receiver.cluster, caller, host, port)
+        is_reached = found is not None and found.pod["metadata"]["uid"] == self.pod["metadata"]["uid"]
+        return "" if is_reached else f"No connection to {host}:{port}: Connection refused"
 
     def _end_pass(self, world: Simulation, now: float) -> float | Exit:
         receiver, is_last = self.receiver, self.request["pass"] == "last"  # noqa: S105 (a pass is no password)
@@ -202,10 +240,11 @@ class VolumeCopy(Program):
             world.folders.compared.add(receiver.data)
         volumes.end_copy(world, receiver.data, 1.0, content=self.content, is_whole=is_last)
         whole = hashlib.sha256(repr(self.content).encode()).hexdigest() if is_last else None
+        more = receiver._end_keeping(world) if is_last else {"no_return": self._why_no_return(world)}  # noqa: SLF001 (a process of the same program)
         size, self.receiver, self.has_index = self._size(world), None, True
         figures = {"pass": self.request["pass"], "entries": size.files, "bytes": size.bytes, "seconds": round(now - self.asked_at, 2)}
         for side in (self, receiver):
-            side._write(phase="done", **figures, sha256=whole, **(receiver._about_kept_files() if is_last else {}))  # noqa: SLF001 (a process of the same program)
+            side._write(phase="done", **figures, sha256=whole, **more)  # noqa: SLF001 (a process of the same program)
         if is_last and self.request.get("seal"):
             _containers(world, receiver.cluster).end_process(world, receiver.pod, 0)
         return self._end_request(now, 0)

@@ -111,6 +111,9 @@ class Folders:
     unfinished: dict[str, float] = field(default_factory=dict)  # folder or image with an unfinished copy → how much of it has arrived
     compared: set[str] = field(default_factory=set)  # those of them that hold the checksums of an earlier pass
     before_copy: dict[str, Records] = field(default_factory=dict)  # what they contained before, if the copy keeps it
+    keeping: dict[str, set[str]] = field(default_factory=dict)  # and in which volumes it does
+    apps_replace_files: bool = False  # so that a copy which has ended leaves kept files
+    with_kept_files: set[str] = field(default_factory=set)
     scan_seconds: float = 0.0  # that each pass of a copy takes in addition
 
     def create(self, world: Simulation, name: str, item: str) -> None:

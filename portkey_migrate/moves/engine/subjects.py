@@ -22,7 +22,7 @@ from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import NOWHERE
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import shell_word
-from portkey_migrate.journal import state_files, waits
+from portkey_migrate.journal import outages, state_files, waits
 from portkey_migrate.journal.rows import Row, Subject, Transition, recorded_method
 from portkey_migrate.moves import kinds, methods, registry, stored_items
 from portkey_migrate.moves.engine.shared_steps import SharedSteps
@@ -337,6 +337,9 @@ class _MigrationOfSubject(_RecordedMigration):
 
     def target_has_writes(self) -> bool:
         return target_has_writes(self._subjects.journal, self._subject.id, self._subjects.full_lifecycle(self._subject).first)
+
+    def is_down(self) -> bool:
+        return outages.is_down(self._subjects.journal.transitions(self._subject.id))
 
     def start_of_downtime(self) -> datetime | None:
         return waits.start_of_count(self._subjects.journal.transitions(self._subject.id))

@@ -8,12 +8,12 @@ from portkey_migrate.apps.images import digest, digests_of, image_ids
 from portkey_migrate.apps.nodes.node_liveness import nodes_of
 from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.storage.helper_pods import placed
+from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
 from portkey_migrate.apps.workloads.admission import starting_members
 from portkey_migrate.apps.workloads.placeholder_pods import COMMAND, Spec, label_of
 from portkey_migrate.apps.workloads.placeholders import (
     LABEL_FIELD,
     LASTING,
-    LONGEST_PULL,
     EndPlaceholder,
     MakePlaceholder,
     has_its_images,

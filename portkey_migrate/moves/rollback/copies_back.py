@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from portkey_migrate.data.cloudnative_pg.replication import AdmitClients, OfCluster, Promote, StopWrites
+from portkey_migrate.data.copy.kept_place import NO_STORE
 from portkey_migrate.data.copy.steps import NO_ROOM_TO_KEEP, CopyVolume
-from portkey_migrate.data.copy.store import NO_STORE
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.moves import stored_items
@@ -38,10 +38,11 @@ def cannot_keep(error: MigrateError) -> bool:
 
 
 def may_keep_in_volume(step: CopyVolume | None, error: MigrateError, context: Context) -> bool:
-    """Whether a copy back has failed for lack of a store, or of room in it."""
-    if step is None or step.keeps_in_volume or step.kept_files(context).named_claim:
+    """Whether a copy back has failed for lack of a claim for kept files, or of room in its store."""
+    if step is None or step.keeps_in_volume or error.result is None:
         return False
-    return error.result is not None and error.result.values.get("reason") in (NO_ROOM_TO_KEEP, NO_STORE)
+    reason = error.result.values.get("reason")
+    return reason == NO_STORE or (reason == NO_ROOM_TO_KEEP and not step.kept_files(context).named_claim)
 
 
 def exposures(rows: Sequence[NewRow], context: Context) -> dict[str, str]:
@@ -80,11 +81,17 @@ def half_overwritten(earlier: Sequence[Row]) -> list[str]:
     return sorted({step.label for _, step in steps if step.overwrites} - {step.label for row, step in steps if step.effect and row.done_at})
 
 
+def untouched(earlier: Sequence[Row], context: Context) -> set[str]:
+    """The claims on K3s whose copy back was begun, and whose receiver has never started."""
+    steps = (copy_back(row) for row in earlier if row.attempt)
+    return {step.label for step in steps if step is not None and step.has_written_nothing(context)}
+
+
 def has_attempt(rows: Iterable[Row], effect: str) -> bool:
     return any(row.attempt and row.item.get("effect") == effect for row in rows)
 
 
-def without_copies(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRow]:
+def without_copies(rows: Sequence[NewRow], earlier: Sequence[Row], unchanged: Container[str] = ()) -> list[NewRow]:
     """The rows of a rollback without its copies back. `earlier`: the rows of rollbacks that have not ended. A copy that they began is undone."""
     steps = (copy_back(row) for row in earlier if row.attempt and not has_attempt(earlier, "starts:source"))
     begun = {(step.namespace, step.claim) for step in steps if step is not None}
@@ -94,7 +101,7 @@ def without_copies(rows: Sequence[NewRow], earlier: Sequence[Row]) -> list[NewRo
         if step is None:
             out += [] if replication_back(row) else [row]
         elif step.effect and (step.namespace, step.claim) in begun:
-            out += [NewRow(other.name, stored_items.to_data(other)) for other in step.replacement()]
+            out += [NewRow(other.name, stored_items.to_data(other)) for other in step.replacement(has_written=step.label not in unchanged)]
     return out
 
 

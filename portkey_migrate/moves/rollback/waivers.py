@@ -38,6 +38,7 @@ from portkey_migrate.moves.rollback.copies_back import (
     overwriting,
     replication_back,
     target_has_writes,
+    untouched,
     without_copies,
     without_returned_clusters,
 )
@@ -158,7 +159,8 @@ class RollbackNeeds:
             return self._overwrite(without_returned_clusters(rows, earlier), changes)
         if waiver.option == WITHOUT_COPY and self._is_back_by_hand(rows):
             return self._keep_files_of_k3s(rows, changes)
-        if claims := half_overwritten(earlier):
+        unchanged = untouched(earlier, context)
+        if claims := [claim for claim in half_overwritten(earlier) if claim not in unchanged]:
             self._refuse_half_overwritten(claims, can_be_completed=not (waiver.talos_is_off or self._deleted_claims(rows)))
         if waiver.option == KEEP_IN_VOLUME:
             return self._keep_in_volumes(without_returned_clusters(rows, earlier), changes)
@@ -170,7 +172,7 @@ class RollbackNeeds:
             self.say({"event": "note", "text": text})
         question = f"You state that {off} switched off." if off else f"Roll {self.subject.id} back without the writes on Talos?"
         ask(self.subjects, question, f"{self._command} {waiver.option}", typed=True)
-        out = without_copies(rows, earlier)
+        out = without_copies(rows, earlier, unchanged)
         if not off:
             return out
         needs = needs_machine if "target" in context.identity else waits_for_talos

@@ -48,6 +48,8 @@ class Home:
     app: App = field(default_factory=lambda: App(APP, "copy", (), 300.0, 0.0))
     observations: dict[str, Any] = field(default_factory=dict)
     attempts: int = 0
+    migration: NothingBegun = field(default_factory=NothingBegun)
+    results: dict[str, CheckResult] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.clusters = {side: Cluster(self.clock, side=side) for side in SIDES}
@@ -77,12 +79,25 @@ class Home:
             None,
             inventory,
             self.changes,
+            results=self.results,
             plan=EMPTY_PLAN,
-            migration=NothingBegun(),
+            migration=self.migration,
             observations=self.observations,
         )
 
     def start(self, step: CopyVolume, key: str = KEY) -> Change:
+        """Makes the attempts until the sender is asked."""
+        change = self.attempt(step, key)
+        while self.copies.status_before_sender(Pass.of(change.ref)):
+            result = self.verify(step, change)
+            if result.values.get(SEND_AGAIN):
+                change = self.attempt(step, key)
+            else:
+                assert result.verdict == "not-yet"
+                self.clock.sleep(10)
+        return change
+
+    def attempt(self, step: CopyVolume, key: str = KEY) -> Change:
         context = self.context(key)
         change = Change(step.ref(context), None, step.desired(Observation(None), context), step.sent_only(context))
         self.attempts += 1
@@ -219,6 +234,14 @@ def test_pods_of_an_earlier_release_are_replaced(home: Home) -> None:
     assert home.request()["pass"] == "last"
 
 
+def test_program_of_an_earlier_release_is_replaced_before_it_is_asked_to_try_the_way_back(home):
+    home.start(FIRST)
+    home.helpers("source", "ConfigMap")[0]["data"] = {"__main__.py": ""}
+    home.start(replace(FIRST, copy="again"))
+    assert "return_path.py" in home.helpers("source", "ConfigMap")[0]["data"]
+    assert home.request()["return_port"] == 30001
+
+
 def test_role_of_an_earlier_release_still_ends_a_copy(home: Home) -> None:
     """It allows neither to read a log nor to patch a Pod."""
     source = home.clusters["source"]
@@ -244,7 +267,7 @@ def test_copy_back_gets_the_claim_that_the_plan_names_later(home: Home) -> None:
     home.start(BACK)
     home.app = replace(home.app, keep_replaced_in="spare")
     with pytest.raises(SendRefused, match="has no claim spare"):
-        home.start(BACK)
+        home.start(replace(BACK, copy="again"))
     home.clusters["source"].put("PersistentVolumeClaim", "spare")
     home.start(BACK)
     assert {"name": "kept", "persistentVolumeClaim": {"claimName": "spare"}} in home.pod("source")["spec"]["volumes"]
@@ -338,7 +361,11 @@ def test_reason_why_a_pod_does_not_start_is_shown(home: Home) -> None:
     home.pod("target")["status"] = {"phase": "Pending", "hostIP": "192.168.1.20", "containerStatuses": [{"name": "copy", "state": waiting}]}
     for side in SIDES:
         home.pod(side)["metadata"]["name"] = "pm-copy"
-    assert home.verify(FORWARD, change).message == "the pass is starting; on the target: container copy: ImagePullBackOff: too many requests"
+    assert home.verify(FORWARD, change).message.endswith("on Talos has not started: container copy: ImagePullBackOff: too many requests")
+    home.clock.sleep(300)
+    result = home.verify(FORWARD, change)
+    assert result.verdict == "block"
+    assert "`helper-images`" in result.fix
 
 
 def test_pod_that_is_lost_just_before_a_reminder_is_reported(home: Home) -> None:

@@ -13,10 +13,11 @@ from portkey_migrate.commands.session.finish import _exposed_files
 from portkey_migrate.core.cluster.names import MADE_BY
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Observation, Ref
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, ok
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, SEND_AGAIN, ok
 from portkey_migrate.data.copy.copies import HELPERS, Pass
+from portkey_migrate.data.copy.kept_place import NO_STORE
 from portkey_migrate.data.copy.steps import CopyVolume
-from portkey_migrate.data.copy.store import CLAIM, NO_STORE
+from portkey_migrate.data.copy.store import CLAIM
 from portkey_migrate.journal.rows import NewRow
 from portkey_migrate.moves.finish.discovery import kept_files, stores
 from portkey_migrate.moves.rollback.copies_back import copy_back, exposures, keeping_in_volumes
@@ -74,7 +75,64 @@ OBSTACLES = {
 }
 
 
-def test_copy_back_gets_a_claim_as_large_as_that_of_the_app(home):
+@pytest.mark.parametrize(("mebibytes", "refused", "size"), [(1, "none", "1Gi"), (900, "none", "2Gi"), (2900, "none", "3Gi"), (1, "1Gi", "3Gi")])
+def test_store_is_sized_by_the_bytes_of_the_move(home, mebibytes, refused, size):
+    k3s = home.clusters["source"]
+    too_small = SendRefused(403, "Forbidden", "minimum storage usage per PersistentVolumeClaim is 3Gi")
+    k3s.refusal = lambda change: too_small if change.ref.kind == CLAIM and refused in str(change.after) else None
+    change = home.start(FORWARD)
+    home.answer(**{**DONE, "bytes": mebibytes << 20})
+    home.results[FORWARD.name] = home.verify(FORWARD, change)
+    home.start(EARLY)
+    assert k3s.read(STORE).object["spec"]["resources"] == {"requests": {"storage": size}}
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+def test_full_store_stops_a_rollback_only_while_the_app_runs(home, is_down):
+    home.migration.is_down = lambda: is_down
+    put_store(home.clusters["source"])
+    change = home.start(EARLY)
+    home.answer("target", error="The other place has 5 bytes free", reason="no-room-to-keep")
+    result = home.verify(EARLY, change)
+    assert (bool(result.values.get(SEND_AGAIN)), "the app can read them" in result.message) == (is_down, is_down)
+    home.start(EARLY)
+    assert options(home) == ("--store /store" if is_down else "--store /store --keep-in /store")
+
+
+def test_slow_pull_does_not_cost_the_store(home):
+    k3s = home.clusters["source"]
+    with_silent_provisioner(k3s)
+    change = home.attempt(BACK)
+    k3s.put("Event", "pull", type="Normal", reason="Pulling", involvedObject={"uid": k3s.read(Pass.of(change.ref).writer).uid})
+    home.verify(BACK, change)
+    home.clock.sleep(900)
+    result = home.verify(BACK, change)
+    assert (result.verdict, result.values.get(SEND_AGAIN)) == ("not-yet", None)
+    assert result.message.endswith("on K3s pulls its image")
+
+
+def test_repaired_store_is_mounted_again_for_the_copy_that_has_used_it(home):
+    put_store(home.clusters["source"], "/srv/notes/store")
+    change = home.start(BACK)
+    home.answer("target", error="It is not mounted", reason="kept-is-missing")
+    put_store(home.clusters["source"])
+    assert BACK.observe(change.ref, home.context(), attempted=True).object is None
+    home.start(BACK)
+    assert options(home) == "--store /store --keep-in /store"
+
+
+def test_receiver_that_follows_one_which_has_run_proves_nothing(home):
+    k3s = home.clusters["source"]
+    with_silent_provisioner(k3s)
+    change = home.attempt(BACK)
+    assert BACK.has_written_nothing(home.context())
+    home.migration.sent_rows = lambda: [SimpleNamespace(change=change)]
+    del k3s.objects[Pass.of(change.ref).writer]
+    home.attempt(BACK)
+    assert not BACK.has_written_nothing(home.context())
+
+
+def test_copy_back_of_files_that_were_not_measured_gets_a_claim_as_large_as_that_of_the_app(home):
     home.start(EARLY)
     change = home.start(BACK)
     assert home.clusters["source"].read(STORE).object["spec"]["resources"] == {"requests": {"storage": "3Gi"}}
@@ -106,7 +164,7 @@ def test_named_claim_that_the_app_mounts_is_no_protection(home):
     assert "which `keep-replaced-in` names" in BACK.kept_files(home.context()).why_exposed()
 
 
-@pytest.mark.parametrize(("why", "cause"), [*OBSTACLES.items(), ("no Pod can use claim", with_silent_provisioner)])
+@pytest.mark.parametrize(("why", "cause"), [*OBSTACLES.items(), ("with claim pm-kept-notes, Pod notes/pm-copy-", with_silent_provisioner)])
 def test_unannounced_lack_of_a_claim_stops_a_rollback_only_while_the_app_runs(home, why, cause):
     cause(home.clusters["source"])
     before = home.clusters["source"].read(STORE).object

@@ -5,7 +5,7 @@ This package is the program that runs in both Pods. It needs Python 3.11 or newe
 `/program` as the working directory, it is started with
 
     python -m volume_copy --folder /volume --key FILE --state FOLDER receive [--port 8474] [--keep-in FOLDER] [--store FOLDER]
-    python -m volume_copy --folder /volume --key FILE --state FOLDER serve --request FILE [--idle SECONDS]
+    python -m volume_copy --folder /volume --key FILE --state FOLDER serve --request FILE [--port 8474] [--idle SECONDS]
     python -m volume_copy --folder /volume --state FOLDER restore [--keep-in FOLDER] [--store FOLDER]
     python -m volume_copy --folder /volume unpatch BLOCKS FILE
 
@@ -31,6 +31,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `allow_empty` | A source that is empty, or is not the expected one, is copied all the same |
 | `seal` | After this last pass the receiver ends with status 0, and makes no other pass if it is started again |
 | `throwaway` | Bytes. An early pass leaves a volume that an app can start on, although nothing is proved. A larger source is only measured |
+| `return_port` | After the pass, the receiver tries to reach the sender through this port of `$HOST_IP`. `no_return` of the result says why not |
 | `patience` | Seconds without a connection after which the pass fails (300) |
 
 **Both can be killed at any time** and started again. From before its first change until the last pass ends, the receiver's volume has the folder

@@ -29,8 +29,9 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--state", type=os.path.abspath, help="folder outside the volume for the index and the results")
     commands = parser.add_subparsers(dest="command", required=True)
     receiver = commands.add_parser("receive", help="serve the passes of a sender")
-    receiver.add_argument("--port", type=int, default=8474)
     sender = commands.add_parser("serve", help="make a pass for each request")
+    for command in (receiver, sender):
+        command.add_argument("--port", type=int, default=8474)
     sender.add_argument("--request", type=os.path.abspath, required=True, metavar="FILE")
     sender.add_argument("--at-rest", type=float, default=AT_REST, metavar="SECONDS", help="a file that has changed since then is read in each pass")
     sender.add_argument("--idle", type=float, default=float("inf"), metavar="SECONDS", help="end if no request follows a pass for so long")
@@ -57,7 +58,7 @@ def _run(arguments: argparse.Namespace) -> None:
     elif arguments.command == "receive":
         Receiver(arguments.port, read_key(arguments.key), state, Places(arguments.keep_in, arguments.store)).serve()
     else:
-        Sender(read_key(arguments.key), state, arguments.at_rest).serve(RequestFile(arguments.request), arguments.idle)
+        Sender(read_key(arguments.key), state, arguments.at_rest, arguments.port).serve(RequestFile(arguments.request), arguments.idle)
 
 
 def main() -> int:

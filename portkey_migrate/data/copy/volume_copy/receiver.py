@@ -9,7 +9,7 @@ import socket
 import sqlite3
 import threading
 
-from . import disk, log, restore, unfinished
+from . import disk, log, restore, return_path, unfinished
 from .connection import VERSION, Channel, Server
 from .errors import ConnectionLost, CopyError, explained
 from .index import Index
@@ -23,6 +23,7 @@ class Receiver:
     def __init__(self, port: int, key: bytes, state: str, places: Places) -> None:
         os.umask(0)
         self._server = Server(port, key, state)
+        self._key = key
         self._state = state
         self._places = places
         self._channels: queue.Queue[Channel] = queue.Queue()
@@ -81,6 +82,9 @@ class Receiver:
         hello = channel.receive()
         if hello["version"] != VERSION:
             raise CopyError("The two sides run different versions of this program")
+        if address := hello.get("connect_to"):
+            channel.send(problem=return_path.try_from_receiver(address, self._key))
+            return
         request = Request(**hello["request"])
         if (result := self._results.get(request.id)) is not None:
             self._seal_if(request)

@@ -31,6 +31,7 @@ class Request(NamedTuple):
     seal: bool = False
     patience: float = 300.0
     throwaway: int | None = None
+    return_port: int = 0
 
     @classmethod
     def parse(cls, text: bytes) -> Request:

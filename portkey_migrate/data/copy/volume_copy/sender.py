@@ -11,8 +11,8 @@ from hashlib import sha256
 from itertools import islice
 from typing import Any
 
-from . import archive, disk, log, origin, ranges
-from .connection import VERSION, Channel, connect
+from . import archive, disk, log, origin, ranges, return_path
+from .connection import VERSION, Channel, Server, connect
 from .departures import Departures
 from .errors import Cancelled, ConnectionLost, CopyError, explained, shown
 from .index import ASSUMED, CTIME, DEVICE, Index, stamp_of
@@ -30,8 +30,11 @@ _CHEAP = 0.1  # the part of a last pass that a second look at all entries may ta
 
 
 class Sender:
-    def __init__(self, key: bytes, state: str, at_rest: float) -> None:
-        self._key, self._state, self._at_rest = key, state, at_rest
+    def __init__(self, key: bytes, state: str, at_rest: float, port: int = 0) -> None:
+        self._key = key
+        self._state = state
+        self._at_rest = at_rest
+        self._port = port
         self._index: Index | None = None
         self._settled_before: int | None = None
 
@@ -58,12 +61,18 @@ class Sender:
             if os.path.lexists(WORK):
                 text = "This volume holds an unfinished copy, so it cannot be the source of another one. Finish the copy to it first"
                 return CopyError(text, "unfinished-source").fields
-            return self._run_with_connections(request, pass_log)
+            return self._run_with_connections(request, pass_log) | self._try_return_path(request, pass_log)
         except (CopyError, OSError, sqlite3.Error) as error:
             if isinstance(error, sqlite3.Error) and self._index is not None:
                 self._index.delete()
                 self._index = None
             return explained(error, "sender").fields
+
+    def _try_return_path(self, request: Request, pass_log: PassLog) -> dict[str, str]:
+        if not request.return_port:
+            return {}
+        server = Server(self._port, self._key, self._state)
+        return {"no_return": return_path.try_from_sender(request, os.environ["HOST_IP"], server, self._key, pass_log.watch)}
 
     def _run_with_connections(self, request: Request, pass_log: PassLog) -> dict[str, Any]:
         """After a broken connection it begins again, and sends only what is still missing."""

@@ -1,0 +1,50 @@
+"""Decides where a copy keeps the files that it replaces or deletes. This module has no effects.
+
+The *wanted* claim is the one that `keep-replaced-in` names, or else the store. The first row that fits decides:
+
+    facts                                                    kept files go to
+    the operator does without a store, and names no claim    the app's volume (or nowhere, with `--overwrite`)
+    the wanted claim works                                   that claim
+    a rollback has not stopped the app yet (`REQUIRED`)      nowhere: the pass is refused, and the operator chooses
+    none of these                                            the app's volume, and the operator is told before the app starts
+
+A store that has a volume and mounts is mounted in each case, because an unfinished copy may have used it. If it has, and the store is missing, the
+program changes nothing (`KEPT_IS_MISSING`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from portkey_migrate.core.errors import SendRefused
+
+#: How much a pass needs a claim for kept files.
+REQUIRED = "required"
+PREFERRED = "preferred"
+WAIVED = "waived"
+#: The `reason` of the refusal of a pass that requires one.
+NO_STORE = "NoStore"
+
+
+class KeptPlace(NamedTuple):
+    """The further claims of the Pod that writes a volume. The default has none."""
+
+    keep_in: str = ""  # "": the app's volume
+    store: str = ""
+    why_in_volume: str = ""  # "" also if the operator has asked for that
+
+
+def wanted_claim(need: str, named: str, store: str) -> str:
+    return named or (store if need in (REQUIRED, PREFERRED) else "")
+
+
+def kept_place(need: str, named: str, store: str, unusable: Mapping[str, str], *, why_full: str, has_volume: bool) -> KeptPlace:
+    """`unusable`: by claim, why no Pod can have it. `why_full` and `has_volume` are about the store."""
+    wanted = wanted_claim(need, named, store)
+    why = unusable.get(wanted) or (why_full if wanted == store else "")
+    if why and need == REQUIRED:
+        raise SendRefused(0, NO_STORE, f"the files that the copy replaces get no claim of their own: {why}", limit=1200)
+    keep_in = "" if why else wanted
+    has_store = keep_in == store or (has_volume and store not in unusable)
+    return KeptPlace(keep_in, store if has_store else "", why)

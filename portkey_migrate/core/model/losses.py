@@ -24,6 +24,7 @@ LOSSES = {
     "addresses": "an address of a Service that Talos does not get in one evening",
     "custom-dns": "the names that `coredns-custom` gives to Pods",
     "tunnels": "a machine's tunnel, such as WireGuard or Tailscale",
+    "dhcp": "a DHCP server that is down while a machine first starts Talos",
 }
 #: The edition of the checks that try an evening, and the network of a machine. See `Plan.is_blocked_by`.
 EDITION_2 = 2

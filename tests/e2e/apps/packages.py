@@ -27,6 +27,7 @@ PACKAGES = {
     "redis": Packages(debian=("redis-tools",)),
     "syncthing": Packages(conda=("syncthing=2.0.15",)),
     "valkey": Packages(conda=("valkey-server=9",)),
+    "vault": Packages(conda=("vault=2.0.1",)),
     "wordpress": Packages(debian=(*WORDPRESS, *APACHE_WITH_PHP)),
 }
 RQ = ("rq==3.1.0", "redis==8.2.1", "click==8.5.1", "croniter==8.0.1", "python-dateutil==4.0.0", "tzdata==2026.6", "async-timeout==4.0.3")

@@ -190,7 +190,7 @@ class OperatorPrompt(Protocol):
     def answer(self, question: str, name: str = "") -> str | None:
         """The answer to an `ask` task, which `-y` cannot give. "": the answer was no. None: there is no terminal to ask on.
 
-        `name`: `--confirm` with it answers yes.
+        `name`: `--confirm` with it answers yes. An `OpenQuestion` that has closed gets None too.
         """
         ...
 

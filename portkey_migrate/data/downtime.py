@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.after_start.workloads import waits_for_a_person
 from portkey_migrate.apps.storage.postgres import seconds_to_shut_down
 from portkey_migrate.apps.workloads.running_app import pods_of
 from portkey_migrate.apps.workloads.scaling import Scale
@@ -57,6 +58,11 @@ def smallest_limit(seconds: float, rollback_seconds: float) -> float:
 def seconds_to_start(pods: Iterable[Mapping[str, Any]]) -> float | None:
     """How long the slowest of these Pods took from the start of its programs until it was ready. None: no Pod shows it."""
     return max((seconds for pod in pods if (seconds := _seconds_to_start(pod)) is not None), default=None)
+
+
+def _start_of_app(context: Context, pods: Sequence[Mapping[str, Any]]) -> float | None:
+    """None also for an app that needs a person: its Pods show how long that person was away."""
+    return None if waits_for_a_person(context, pods) else seconds_to_start(pods)
 
 
 def _seconds_to_start(pod: Mapping[str, Any]) -> float | None:
@@ -132,7 +138,7 @@ def downtime_fits_the_limit(context: Context) -> CheckResult:
         of_data.append(Part(f"database {cluster.name}", seconds))
         pods = [pod for pod in pods if pod not in instances]
     stop = context.migration.passed_entry_check(context.subject, "stop-fits-the-limit") or ok()
-    parts = _parts_of_a_move(context, stop.values.get(_DELAY, 0), of_data, seconds_to_start(pods))
+    parts = _parts_of_a_move(context, stop.values.get(_DELAY, 0), of_data, _start_of_app(context, pods))
     return _with_estimate(context, _against_limit(context, sum(part.seconds for part in parts), _named(parts)), parts)
 
 
@@ -151,7 +157,8 @@ def _with_estimate(context: Context, result: CheckResult, parts: Sequence[Part])
     inventory = inventory_of(context)
     if inventory.images:
         parts = [*parts[:-1], Part("volumes", _REATTACH), parts[-1]]
-    needs_hands = (context.app is not None and context.app.while_stopped) or any(disk.target_node != disk.node for disk in inventory.disks)
+    asks = context.app is not None and (context.app.while_stopped or context.app.after_start)
+    needs_hands = asks or any(disk.target_node != disk.node for disk in inventory.disks)
     basis = _named(parts) + (", without your work by hand" if needs_hands else "")
     total = round(sum(part.seconds for part in parts), 1)
     return result.changed(values={**result.values, "value": total, EXPECTED_DOWNTIME: basis})
@@ -165,7 +172,7 @@ def _named(parts: Iterable[Part]) -> str:
 def start_fits_the_limit(context: Context) -> CheckResult:
     """The start of the app on K3s fits into the limit. It is recorded, so that a move and a rollback wait long enough for the Pods."""
     pods = pods_of(context, "source")
-    start, grace = seconds_to_start(pods), max(map(grace_period, pods), default=0)
+    start, grace = _start_of_app(context, pods), max(map(grace_period, pods), default=0)
     result = _against_limit(context, start or 0.0, _started(start))
     if context.rollback_seconds and not result.passes:  # a method without downtime keeps no time for a rollback
         return result
@@ -182,7 +189,7 @@ def stop_fits_the_limit(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     pods = [pod for member in inventory.members if member.kind in OWNERS for pod in context.pods(member.ref("source"))[:1]]
     allowed = seconds_until_rollback(context.app.outage, context.rollback_seconds)
-    start = seconds_to_start(pods) or 0.0
+    start = _start_of_app(context, pods) or 0.0
     always_fits = start + sum(map(grace_period, pods)) <= allowed
     moves_next = context.app.strategy == ROLLING and context.migration.reached(context.subject, "prepared")
     result = ok("the grace periods of its Pods fit into the limit", cluster="source")
@@ -193,13 +200,14 @@ def stop_fits_the_limit(context: Context) -> CheckResult:
         result = _judge_slow_stop(context, start, delays, max(map(grace_period, pods)), allowed)
     delay = sum(seconds for seconds, _ in delays)
     if moves_next and not (inventory.copied or inventory.replicated):  # for those, `downtime-fits-the-limit` knows more
-        result = _with_estimate(context, result, _parts_of_a_move(context, delay, (), seconds_to_start(pods_of(context, "source"))))
+        result = _with_estimate(context, result, _parts_of_a_move(context, delay, (), _start_of_app(context, pods_of(context, "source"))))
     return result.changed(values={**result.values, _DELAY: delay})
 
 
 def _judge_slow_stop(context: Context, start: float, delays: Sequence[tuple[int, str]], longest: int, allowed: float) -> CheckResult:
-    """`longest`: of the grace periods."""
-    result = _against_limit(context, start + sum(seconds for seconds, _ in delays), "; ".join(why for _, why in delays))
+    """A refusal names the longest part first. `longest`: of the grace periods."""
+    parts = sorted([*delays, *([(start, _started(start))] if start else [])], reverse=True)
+    result = _against_limit(context, sum(seconds for seconds, _ in parts), "; ".join(why for _, why in parts))
     if delays and not result.passes:
         return result
     if longest > allowed:

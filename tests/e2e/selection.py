@@ -28,6 +28,7 @@ LONG = (
     "test_rolling.py",
     "test_routes.py",
     "test_tutorial.py",
+    "test_vault.py",
 )
 #: These tests of other files count as long too, because each takes nine minutes or more.
 LONG_TESTS = (

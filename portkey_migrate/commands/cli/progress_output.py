@@ -9,11 +9,11 @@ import logging
 import sys
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from datetime import UTC
 from functools import partial
 
-from portkey_migrate.commands.cli import live_lines, printing, signals
+from portkey_migrate.commands.cli import live_lines, printing
+from portkey_migrate.commands.cli.terminal_prompt import TerminalPrompt
 from portkey_migrate.commands.report.drawing.pages import Lines
 from portkey_migrate.commands.report.drawing.terminal import terminal_of
 from portkey_migrate.commands.report.progress.progress import Progress
@@ -104,14 +104,7 @@ def prompt(*, no_input: bool) -> Callable[[str], str] | None:
     """Returns a function that asks on the terminal. None: there is no terminal, which must be known before a move starts."""
     if no_input or not (sys.stdin.isatty() and sys.stderr.isatty()):
         return None
-
-    def ask(question: str) -> str:
-        printing.question(question)
-        with signals.interruptible_question(), suppress(OSError):  # the terminal was closed
-            return sys.stdin.readline()
-        return ""
-
-    return ask
+    return TerminalPrompt()
 
 
 class EscapedLogs(logging.Handler):

@@ -6,6 +6,7 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.apps.after_start.vault import sealed_servers
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import Object
 from portkey_migrate.apps.workloads.slow_ends import sleep_before_stop
@@ -26,8 +27,9 @@ _MARGIN = 1.5
 
 def connection_wait_lines(home: Home) -> list[str]:
     """The lines for migration.yaml. There are none if no connection will wait for a stopped app."""
+    sealed = {app.name for app in home.apps if any(sealed_servers(home.assignment, app.name))}
     restarts = {
-        app.name: STOP_AND_ROUTE + sum(_seconds_to_restart(home.assignment, workload) for workload in app.workloads)
+        app.name: STOP_AND_ROUTE + sum(_seconds_to_restart(home.assignment, workload, is_sealed=app.name in sealed) for workload in app.workloads)
         for app in home.apps
         if home.proposals[app.name].method != "stateless" and home.assignment.apps[app.name].of_kind("Service")
     }
@@ -39,7 +41,7 @@ def connection_wait_lines(home: Home) -> list[str]:
     return [entry("connection-wait", as_in_a_plan(wait), reason), ""]
 
 
-def _seconds_to_restart(assignment: Assignment, workload: ObjectKey) -> float:
+def _seconds_to_restart(assignment: Assignment, workload: ObjectKey, *, is_sealed: bool) -> float:
     """The stop and the start of a workload. The delays of its probes count too, because a Pod may no longer show how long its start took."""
     if workload.kind == "CronJob":
         return 0.0
@@ -47,7 +49,8 @@ def _seconds_to_restart(assignment: Assignment, workload: ObjectKey) -> float:
     for template in assignment.pods_of(workload):
         containers += template.spec.get("containers") or ()
     pods = [assignment.objects[key] for key in assignment.index.children.get(workload, ()) if key.kind == "Pod"]
-    start = max([seconds_to_start(pods) or 0.0, *map(_delay_of_probes, containers)])
+    measured = None if is_sealed else seconds_to_start(pods)  # a sealed app has waited for its owner
+    start = max([measured or 0.0, *map(_delay_of_probes, containers)])
     stop = PROMOTION if workload.kind == POSTGRES_CLUSTER else _STOP
     return max(map(sleep_before_stop, containers), default=0) + stop + start
 

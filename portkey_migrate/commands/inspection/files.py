@@ -6,6 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from portkey_migrate.apps.after_start.check import plan_lines
+from portkey_migrate.apps.after_start.vault import sealed_servers
 from portkey_migrate.apps.assignment.objects import CLAIM
 from portkey_migrate.apps.network.routes import ANY_HOST
 from portkey_migrate.apps.nodes.machine_data import CLAIMS
@@ -225,11 +227,15 @@ def app_entry(home: Home, app: FoundApp) -> list[str]:
         lines.append(
             "    " + entry("http", http, "null: it does not speak HTTP there" if not isinstance(http, str) and None in http.values() else "")
         )
+    after_start = [server.after_start for server in sealed_servers(home.assignment, app.name) if server.is_certain]
     if may_keep_a_disk(home, app) and not home.all_at_once:
         lines.append("    outage: 30m # with the time to carry a disk")
+    elif after_start and not home.all_at_once:
+        lines.append("    outage: 15m # with the time to unseal it")
     elif proposal.method == "database":
         lines.append("    outage: 10m")
     lines += [f"    {line}" for line in _devices(home, app)]
+    lines += [f"    {line}" for line in plan_lines(after_start)] if after_start else []
     if proposal.tell:
         lines.append("    " + entry("tell", proposal.tell))
     return lines

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from portkey_migrate.core.open_question import OpenQuestion
 from portkey_migrate.core.ports import OperatorPrompt
 
 Prompt = Callable[[str], str]
@@ -56,6 +57,11 @@ class Prompter:
     def answer(self, question: str, name: str = "") -> str | None:
         if name and self.options.confirm == name:
             return name
+        if self.options.prompt is not None and isinstance(question, OpenQuestion):
+            line = self.options.prompt(question.followed_by("[y/N]"))
+            if not line:  # the question has closed, or the terminal has
+                return None
+            return line.strip() if line.strip().lower() in ("y", "yes") else ""
         if self.options.prompt is not None:
             reply = self.options.prompt(f"{question} [y/N] ").strip()
             return reply if reply.lower() in ("y", "yes") else ""

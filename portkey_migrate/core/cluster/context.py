@@ -6,7 +6,8 @@ remembers the version of each list, so that a watch starts there and misses no c
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime
 from functools import partial
@@ -55,6 +56,8 @@ class Context:
     changing: Ref | None = None  # the object that is changed next, for a check that runs immediately before
     tasks_ahead: Sequence[Task] = ()  # a preflight of the whole plan counts on what these will bring to Talos. A move never does
     machines_ahead: Collection[str] = ()  # and on these machines of the plan, which join Talos before the subject moves
+    waited_for_a_person: float = 0.0  # seconds for which the questions after a start were open
+    _asked_at: float | None = None  # of the one that is open now
     _lists: dict[tuple[str, str, str], tuple[Sequence[Mapping[str, Any]], str]] = field(default_factory=dict)
     _remembered: dict[str, Any] = field(default_factory=dict)
     #: Not cleared by `refresh`, because Pods can outlive their workload.
@@ -64,9 +67,18 @@ class Context:
         return self.clock.now()
 
     def seconds_since(self, event: str) -> float:
-        """The time since the first call for this event, for a step or a check that is repeated."""
-        now = self.clock.monotonic()
+        """The time since the first call for this event, for a step or a check that is repeated. The wait for a person does not count."""
+        now = (self.clock.monotonic() if self._asked_at is None else self._asked_at) - self.waited_for_a_person
         return now - float(self.observations.setdefault(event, now))
+
+    @contextmanager
+    def waiting_for_a_person(self) -> Iterator[None]:
+        self._asked_at = self.clock.monotonic()
+        try:
+            yield
+        finally:
+            self.waited_for_a_person += self.clock.monotonic() - self._asked_at
+            self._asked_at = None
 
     @property
     def has_target(self) -> bool:

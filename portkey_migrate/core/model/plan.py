@@ -61,6 +61,17 @@ class Selector:
 
 
 @dataclass(frozen=True)
+class AfterStart:
+    """What a person does for each Pod of a workload after its start."""
+
+    workload: str
+    ask: str
+    container: str = ""  # "": the first one
+    command: tuple[str, ...] = ()  # the person runs it in that container; `migrate` only prints it
+    until_ready: bool = False  # the Pod gets ready only by this work, which then needs no answer
+
+
+@dataclass(frozen=True)
 class App:
     name: str
     method: str
@@ -92,6 +103,7 @@ class App:
     trial: str = "skip"  # run | accept-failure | skip
     stop: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # the kind of an operator → the fields with which its Pods end
     in_memory: Mapping[str, str] = field(default_factory=dict)  # a workload with Redis → whether its keys are `cache` or `data`
+    after_start: tuple[AfterStart, ...] | None = None  # None: the plan does not say whether a start needs a person
 
     def database(self, member: str, container: str) -> DatabaseSettings:
         """The settings of a database. `member`: the name of its workload, or its `Member.label`."""

@@ -481,6 +481,18 @@ FieldPath = Annotated[
 ]
 
 
+class AfterStartEntry(Entry):
+    """What you do for each Pod of a workload after its start."""
+
+    workload: Annotated[str, _matches(r"[a-z0-9.-]+", "should be the name of a workload")]
+    ask: Text = Field(description="The question whether you have done it.")
+    container: Name | None = Field(None, description="The container that has to run for it. Default: the first one.")
+    command: list[Text] = Field(default_factory=list, description="What you run in that container, as a list of words. `migrate` only prints it.")
+    until: Annotated[Literal["answered", "ready"], _ANY_CASE] = Field(
+        "answered", description="`ready`: the Pod is not ready before you have done it, so the question closes by itself."
+    )
+
+
 class AppEntry(Entry):
     """An app. All of its workloads move together."""
 
@@ -503,6 +515,9 @@ class AppEntry(Entry):
     while_stopped: dict[Annotated[Literal["talos", "k3s"], _ANY_CASE], Text] = Field(
         default_factory=dict,
         description="A question about something that you do while the app is stopped, such as plugging in a device.",
+    )
+    after_start: list[AfterStartEntry] | None = Field(
+        None, description="Questions about what you do after each start, such as unsealing Vault. `[]`: the app needs nobody."
     )
     snapshot: SnapshotEntry | None = Field(None, description="How to take a snapshot of the app's NFS folders, while nobody writes to them.")
     databases: dict[DatabaseName, DatabaseOrEngine] = Field(

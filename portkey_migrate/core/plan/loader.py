@@ -32,7 +32,7 @@ from portkey_migrate.core.model import (
 )
 from portkey_migrate.core.model.boards import BOARDS
 from portkey_migrate.core.model.losses import Loss
-from portkey_migrate.core.model.plan import DatabaseSettings
+from portkey_migrate.core.model.plan import AfterStart, DatabaseSettings
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, COPY_SETTINGS, MOVE, ROLLING, Commands
 from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings
 from portkey_migrate.core.plan import commands, document, home, rules
@@ -286,6 +286,7 @@ class _Loader:
             called=entry.called,
             usb=(entry.usb.node, entry.usb.mapping) if entry.usb is not None else (),
             while_stopped={str(where): text for where, text in entry.while_stopped.items()},
+            after_start=_after_start(entry),
             needs=order.read_needs(f"app/{name}", needs, doc, loc, self.faults),
             where=_where(doc, loc),
         )
@@ -446,6 +447,12 @@ def _method(entry: AppEntry) -> str:
         return entry.method
     ways = {volume.way or COPY for volume in entry.volumes.values()}
     return "handover" if DISK in ways and COPY not in ways else "copy"
+
+
+def _after_start(entry: AppEntry) -> tuple[AfterStart, ...] | None:
+    if entry.after_start is None:
+        return None
+    return tuple(AfterStart(one.workload, one.ask, one.container or "", tuple(one.command), one.until == "ready") for one in entry.after_start)
 
 
 def _database(entry: DatabaseEntry) -> DatabaseSettings:

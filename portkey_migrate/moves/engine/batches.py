@@ -15,6 +15,7 @@ from portkey_migrate.core.steps import PodStart, Step
 from portkey_migrate.data.downtime import seconds_for_pods
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.moves import stored_items
+from portkey_migrate.moves.engine.attended_starts import AttendedStarts
 from portkey_migrate.moves.engine.run import Run
 from portkey_migrate.moves.engine.sender import AppliedChange, Sender
 from portkey_migrate.moves.rollback.without_talos import is_postponed
@@ -33,14 +34,18 @@ class Batches:
     _sent_ahead: dict[int, AppliedChange] = field(default_factory=dict)  # by the number of their row
     _repeats: Counter[int] = field(default_factory=Counter)  # by the number of a row
 
+    def __post_init__(self) -> None:
+        self._attended = AttendedStarts(self.run)
+
     def complete(self, row: Row, item: Step | Undo) -> tuple[AppliedChange, CheckResult]:
         """Returns the change, and the result of its verification."""
+        occasion = self._attended.before(row, item)
         applied = self._sent_ahead.pop(row.n, None) or self._left_to_others(row, item) or self._apply_together(row, item)
         step = step_of(item)
         for_pods = seconds_for_pods(self.run.context) if step.pod_start in (PodStart.AWAITED, PodStart.TOGETHER) else 0.0
         timeout = max(step.seconds_to_verify(self.run.context) if isinstance(item, Step) else step.send_timeout or step.timeout, for_pods)
         self._sent_ahead[row.n] = applied
-        result = applied.kept or self.run.wait_for(row, partial(self._verify_batch, row.n, item), timeout)
+        result = applied.kept or self._attended.wait_for(occasion, row, partial(self._verify_batch, row.n, item), timeout)
         applied = self._sent_ahead.pop(row.n)  # it can have been sent again
         self._remember(item, applied)
         return applied, result

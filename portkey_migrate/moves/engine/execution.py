@@ -239,7 +239,8 @@ class Execution:
         changes = {row.name: row.change for _, row in started_rows if row.change is not None}
         command = f"migrate rollback {arguments(subject.id)}" + (f" --to {to_state}" if to_state == life.first else "")
         written = [undos.row_for_runbook(self.subjects.journal, row) for row in rows]
-        page = runbook.Runbook(subject.id, written, changes, self.subjects.connect()[0], self.subjects.inventory(subject))
+        app = self.subjects.plan.apps.get(subject.name) if subject.kind == "app" else None
+        page = runbook.Runbook(subject.id, written, changes, self.subjects.connect()[0], self.subjects.inventory(subject), app)
         self.subjects.journal.write_runbook(subject.id, page.text(to_state, command, self.subjects.journal.world))
 
 

@@ -7,16 +7,21 @@ import json
 from collections.abc import Container, Iterable, Sequence
 from typing import TYPE_CHECKING
 
+from portkey_migrate.apps.after_start.check import needs_you
+from portkey_migrate.apps.after_start.workloads import attended_on_node
 from portkey_migrate.core.errors import Refused, Usage
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Confirm, Item, Question
+from portkey_migrate.core.model import App
 from portkey_migrate.core.model.effects import end_of_rollbacks
 from portkey_migrate.core.model.tasks import OwnCommand
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import duration, listed, shell_line
-from portkey_migrate.journal import trust
+from portkey_migrate.journal import outages, trust
 from portkey_migrate.journal.expected_downtime import Downtime, Downtimes, expected_downtimes
 from portkey_migrate.journal.rows import Row, Subject
+from portkey_migrate.machines.drain import Drain
+from portkey_migrate.moves.engine.occasions import Cause, cause_of
 
 if TYPE_CHECKING:
     from portkey_migrate.core.events import EventHandler
@@ -134,6 +139,9 @@ def ask(subjects: Subjects, question: str, command: str, *, typed: bool = False,
 def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahead: Sequence[Item], verb: str = "advance") -> None:
     """Refuses a move that will ask the operator if nobody can answer."""
     operator, plan, command = subjects.ports.operator, subjects.plan.name, f"migrate {verb} {arguments(subject.id)}"
+    if (work := _work_after_starts(subjects, subject, ahead)) and not operator.can_answer(severe=True):
+        what = f"{subject.id}: the move to {goal} needs an answer that `-y` cannot give, and there is no terminal to ask on"
+        raise Usage(what, why=work, hint=Hint(command, "on a terminal"))
     for item in ahead:
         match item:
             case Question() if not operator.can_answer(severe=True):
@@ -146,3 +154,17 @@ def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahe
         if isinstance(item, Confirm):
             question = fill_in(question, downtimes_of(subjects, subject.id), subjects.method(subject), wait=subjects.plan.connection_wait)
         raise Usage(f"{subject.id}: the move to {goal} needs {need}, and there is no terminal to ask on", why=question, hint=hint)
+
+
+def _work_after_starts(subjects: Subjects, subject: Subject, ahead: Sequence[Item]) -> str:
+    """What the Pods need that these items start; "" if nobody. An app that is down is not kept so for a question that can close by itself."""
+    app = subjects.plan.entry(subject.id)
+    if isinstance(app, App) and app.after_start and {Cause.START, Cause.GITOPS} & {*map(cause_of, ahead)}:
+        is_down = outages.is_down(subjects.journal.transitions(subject.id))
+        entries = [entry for entry in app.after_start if not (is_down and entry.until_ready)]
+        return needs_you(app.name, entries, "after each start") if entries else ""
+    drains_k3s = any(isinstance(item, Drain) and item.side == "source" for item in ahead)
+    if not drains_k3s or not any(other.after_start for other in subjects.plan.apps.values()):
+        return ""
+    drained = attended_on_node(subjects.context(subject), "source", subject.name)
+    return "; ".join(needs_you(attended.app, [attended.entry], "after each start") for attended in drained)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from portkey_migrate.apps.after_start.check import needs_you
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
@@ -58,11 +59,14 @@ def rollback_question(
 
 
 def work_by_hand(context: Context) -> str:
-    """A sentence for each thing that needs a person at the machines. Who is elsewhere has to know that before the app stops."""
+    """A sentence for each thing that needs a person. Who is elsewhere has to know that before the app stops."""
     disks = context.inventory.disks if context.inventory else ()
     work = [f"carry {disk} back from {disk.target_node}" for disk in disks if disk.target_node != disk.node]
     work += ["do what `while-stopped` in the plan says"] if context.app and "k3s" in context.app.while_stopped else []
-    return "".join(f"You have to {what} while the app is down. " for what in work)
+    sentences = [f"You have to {what} while the app is down" for what in work]
+    if context.app and context.app.after_start:
+        sentences.append(needs_you(context.app.name, context.app.after_start, "after its start on K3s"))
+    return "".join(f"{sentence}. " for sentence in sentences)
 
 
 def losses_of_a_rollback(context: Context) -> str:

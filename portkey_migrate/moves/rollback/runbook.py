@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+from typing import TYPE_CHECKING, cast
 
+from portkey_migrate.apps.after_start.workloads import Attended, attended_of
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.items import Check, Item, Question, Undo
-from portkey_migrate.core.model import AppInventory, Change, Inventory
+from portkey_migrate.core.model import App, AppInventory, Change, Inventory
 from portkey_migrate.core.ports import System
 from portkey_migrate.core.steps import Step
 from portkey_migrate.core.text import markdown, shell_line, shell_word
@@ -18,6 +22,9 @@ from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.rollback.copies_back import replication_back
 from portkey_migrate.moves.rollback.runbook_script import CHECKS, FILES_ARE_COPIED_BACK, SOURCE_IS_QUIET, TARGET_IS_QUIET, Script
 
+if TYPE_CHECKING:
+    from portkey_migrate.systems.kube.api import Kube
+
 
 @dataclass
 class Runbook:
@@ -28,6 +35,7 @@ class Runbook:
     recorded_changes: Mapping[str, Change]
     systems: Mapping[str, System]
     inventory: Inventory | None = None
+    app: App | None = None
 
     def __post_init__(self) -> None:
         self._items = [stored_items.from_data(row.item) for row in self.rows]
@@ -91,6 +99,27 @@ class Runbook:
         if self._script is not None and isinstance(item, CopyVolume) and item.copies_back:
             commands.append(self._script.copy_back(item))
         yield _code(commands, is_chain=bool(guards))
+        for attended in attended_of(self.app, self.inventory):
+            if row.item.get("effect") == "starts:source" and attended.member.ref("source") == change.ref:
+                yield from self._after_start(attended)
+
+    def _after_start(self, attended: Attended) -> Iterator[str]:
+        """Only a StatefulSet has Pods whose names are known before."""
+        member = attended.member
+        yield f"   Each of its Pods needs you as soon as it runs, so use another terminal. {markdown(attended.entry.ask)}"
+        if not attended.entry.command or not member.replicas:
+            return
+        if member.kind == "StatefulSet":
+            pods = [f"{member.name}-{ordinal}" for ordinal in range(member.replicas)]
+        elif member.kind == "Deployment" and member.replicas == 1:
+            pods = [f"deployment/{member.name}"]
+        else:
+            pods = ["POD"]
+            yield "   Put the name of each Pod in place of POD."
+        kubectl = ["kubectl", "--context", "CONTEXT-OF-K3S"]
+        with suppress(KeyError, Unreachable):  # K3s has ended
+            kubectl = [*cast("Kube", self.systems["source"]).kubectl()]
+        yield _code([[*kubectl, "-n", member.namespace, *attended.exec_arguments(pod)] for pod in pods], is_chain=False)
 
     def _guards(self, item: Item) -> list[Sequence[str]]:
         """The calls of the script that have to succeed first. A shell runs what was pasted even after a failure, so some checks are repeated."""

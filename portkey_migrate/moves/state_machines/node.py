@@ -45,6 +45,7 @@ DRAIN = (
     "plan-can-finish",
     "pods-fit-on-other-nodes",
     "reboots-are-paused",
+    "starts-need-no-person",
     "talos-disks-have-room",
     "talos-gets-the-registries",
     "waiting-apps-can-move",

@@ -38,6 +38,9 @@ class Client:
             raise ConnectionError(f"{response.status_code} for {path}: {response.text[-200:]}")
         return response
 
+    def before_ready(self):
+        """What an owner does so that the new app gets ready."""
+
     def set_up(self):
         """What an owner does once after the installation."""
 

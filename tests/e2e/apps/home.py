@@ -35,6 +35,8 @@ class Home:
         for cluster in case.clusters if "prometheus" in self.clients else ():
             stack.callback(cluster.kubectl, "delete", "clusterrole,clusterrolebinding", "prometheus", "--ignore-not-found")
         self._point_names_to(case.source)
+        for client in self.clients.values():
+            client.before_ready()
         case.source.wait_for_workloads(*self.clients, seconds=900)
         self._witness = Witness()
         stack.callback(self._witness.stop)

@@ -10,7 +10,7 @@ app:
     images-fit-the-machines
     gitops-pause-is-tolerated hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume permissions-suffice
     same-ceph secret-generator-is-quiet secrets-are-equal secrets-are-there source-is-serving statefulsets-keep-their-claims
-    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
+    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
     local-time-is-kept host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move
@@ -24,7 +24,7 @@ app:
     folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
-    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
+    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
@@ -36,7 +36,7 @@ app:
     folders-have-no-other-writers hosts-answer-before-the-move image-names-are-plain no-data-ends-with-a-pod nothing-else-mounts-the-volume
     only-nodes-reach-called-services permissions-suffice relays-are-ready restic-has-one-writer rollback-is-possible same-ceph secret-generator-is-quiet
     secrets-are-equal source-is-serving statefulsets-keep-their-claims storage-drivers-are-on-target target-gitops-is-paused
-    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
+    settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
@@ -77,7 +77,7 @@ node:
   advance k3s drained: &node-drained >-
     is-in-the-plan rollback-is-complete needs-are-met operator-can-answer addresses-have-one-owner control-planes-accept-pods
     images-fit-the-machines
-    disk-for-talos-is-certain drained-pods-come-back etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum
+    disk-for-talos-is-certain drained-pods-come-back starts-need-no-person etcd-snapshot-is-fresh installer-image-exists k3s-api-is-elsewhere k3s-keeps-quorum
     k3s-service-can-be-controlled machine-firmware-fits network-fits-talos node-disk-has-no-data permissions-suffice plan-can-finish
     longhorn-volumes-are-redundant no-data-ends-with-a-pod no-name-ends-with-k3s talos-disks-have-room talos-gets-the-registries waiting-apps-can-move
     pods-fit-on-other-nodes proxmox-has-room reboots-are-paused talos-configuration-is-valid talos-etcd-is-healthy talos-iso-exists

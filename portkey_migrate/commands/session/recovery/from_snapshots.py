@@ -14,6 +14,7 @@ from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, NoReturn
 
+from portkey_migrate.apps.after_start.check import needs_you
 from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.errors import SAFE_UNCHANGED, Interrupted, Locked, MigrateError, NeedsOperator, Refused, UnfinishedMove
 from portkey_migrate.core.hints import Fix, Hint
@@ -184,6 +185,8 @@ def losses(subjects: Subjects, snapshots: SnapshotSet) -> Iterator[str]:
             with suppress(MigrateError):
                 inventory = readers.context(app).inventory
         yield f"{app.id}: {_loss_of(subjects, app, inventory if isinstance(inventory, AppInventory) else None, snapshots)}."
+        if (entry := subjects.plan.apps.get(app.name)) is not None and entry.after_start:
+            yield f"{needs_you(app.name, entry.after_start, 'when K3s runs again')}. You may not be asked for that."
 
 
 def _loss_of(subjects: Subjects, app: Subject, inventory: AppInventory | None, snapshots: SnapshotSet) -> str:

@@ -1,0 +1,1 @@
+"""Apps that need a person after each start, such as a sealed Vault. `moves/engine/attended_starts.py` asks that person."""

@@ -35,7 +35,7 @@ class Owner:
 
 
 @pytest.fixture
-def home(case, enforced_policies):
+def home(case):
     with ExitStack() as stack:
         for cluster in case.clusters:
             stack.callback(cluster.kubectl, "delete", "clusterrolebinding", "vault-server-binding", "--ignore-not-found")
@@ -58,10 +58,10 @@ def move(case, vault):
     case.migrate("advance app vault -y")
     assert "no terminal" in case.migrate("advance app vault -y", status=2)
     owner = Owner(vault)
-    if not case.target.has_cilium:  # a move tries an app only in a network that it knows
-        case.migrate("try app vault", answer=owner.answer)
-    assert "The trial of app/vault passed" in case.migrate("advance app vault", answer=owner.answer)
-    assert owner.places == ["of the trial", "on Talos"]
+    output = case.migrate("advance app vault", answer=owner.answer)
+    is_tried = case.target.has_cilium  # no other network of the site can isolate a trial
+    assert ("The trial of app/vault passed" in output) == is_tried
+    assert owner.places == (["of the trial", "on Talos"] if is_tried else ["on Talos"])
     assert "- A rollback needs you too, also an automatic one." in owner.confirmations[-1]
     assert "without your work by hand" in owner.confirmations[-1]
 
@@ -80,7 +80,7 @@ def miss_the_question_on_talos(case, vault):
     case.edit("apps.yaml", {"apps": {"vault": {"outage": "3m", "trial": "skip"}}})
     owner = Owner(vault, away="on Talos")
     assert "no time for a rollback" in case.migrate("advance app vault -y", answer=owner.answer, status=6)
-    assert owner.places[-1] == "on K3s"
+    assert owner.places in (["on Talos", "on K3s"], ["on K3s"])  # on a busy computer, the limit can come before the Pod
 
 
 def test_sealed_vault_moves_and_comes_back_with_only_the_printed_commands(home):

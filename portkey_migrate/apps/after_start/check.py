@@ -114,7 +114,7 @@ def _missing_entries(context: Context, app: App) -> Iterator[CheckResult]:
         f"To be asked for that, add the lines from `migrate preflight {arguments(context.subject)}` to the plan"
     )
     fix = [
-        FileEdit(f"add this under `{app.name}:` in {app.where}, or `after-start: []` if a program unseals it:"),
+        FileEdit(f"unless a program unseals it (`after-start: []`), add this to `{app.name}:` in {app.where}, indented like `method`:"),
         *file_lines(*plan_lines(server.after_start for server in servers)),
     ]
     yield _announcement(context, what).changed(fix=fix)

@@ -56,10 +56,14 @@ class AttendedStarts:
     def before(self, row: Row, item: Step | Undo) -> Occasion | None:
         """Called before a step is sent. What runs before a restart is not its concern."""
         occasion = occasion_of(item, self.run.context)
-        if occasion is not None and occasion.is_restart and not row.attempt:
-            self.run.context.refresh()
-            with suppress(Unreachable):
-                self.settled.update(attended.run_of(pod) for attended, pod in occasion.pods())
+        if occasion is None or not occasion.is_restart:
+            return occasion
+        self.run.context.refresh()
+        try:
+            running = [attended.run_of(pod) for attended, pod in occasion.pods()]
+        except Unreachable:  # in a rollback, a machine can leave a cluster that no longer answers
+            return None if self.run.context.rolling_back else occasion
+        self.settled.update(() if row.attempt else running)
         return occasion
 
     def wait_for(self, occasion: Occasion | None, row: Row, verify: Callable[[], CheckResult], timeout: float) -> CheckResult:

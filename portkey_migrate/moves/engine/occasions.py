@@ -10,6 +10,7 @@ from enum import Enum, auto
 from portkey_migrate.apps.after_start.workloads import Attended, Pod, attended_of, attended_on
 from portkey_migrate.apps.gitops.flux.steps import ResumeFlux
 from portkey_migrate.apps.images import UnpinImages
+from portkey_migrate.apps.nodes.node_liveness import on_lost_nodes
 from portkey_migrate.apps.workloads.pod_problems import has_no_node
 from portkey_migrate.apps.workloads.scaling import Suspend
 from portkey_migrate.core.cluster.context import Context
@@ -79,9 +80,10 @@ class Occasion:
     def is_restarting(self, attended: Attended) -> bool:
         """Whether a container of a workload is about to start. A Pod for which no node is left waits for its move."""
         pods = self._pods_of(attended)
+        lost = on_lost_nodes(self.context, self.side, pods)
         for pod in pods:
             stays_pending = has_no_node(pod) and self.context.seconds_since(f"no node for {pod['metadata']['uid']}") > _TO_FIND_A_NODE
-            if not attended.run_of(pod) and not stays_pending:
+            if not attended.run_of(pod) and not stays_pending and pod not in lost:
                 return True
         member = attended.member
         workload = self.context.get(member.ref(self.side)).object if member.kind in OWNERS else None
@@ -98,6 +100,8 @@ def occasion_of(item: Step | Undo, context: Context) -> Occasion | None:
     if cause is None or not any(app.after_start for app in context.plan.apps.values()):
         return None
     ref = step_of(item).ref(context)
+    if ref.system not in context.sides:
+        return None
     if cause is Cause.START:
         workloads = attended_of(context.app, context.inventory)
     elif cause is Cause.TRIAL:

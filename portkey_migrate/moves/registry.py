@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from types import ModuleType
 
 from portkey_migrate.apps import fence, images
+from portkey_migrate.apps.after_start import check as after_start
 from portkey_migrate.apps.gitops import takeover
 from portkey_migrate.apps.gitops.argocd import checks as argocd_checks
 from portkey_migrate.apps.gitops.argocd import copies as argocd_copies
@@ -89,6 +90,7 @@ MODULES = (
     # apps
     fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
+    after_start,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,

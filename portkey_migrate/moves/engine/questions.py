@@ -158,8 +158,8 @@ def refuse_without_operator(subjects: Subjects, subject: Subject, goal: str, ahe
 
 def _work_after_starts(subjects: Subjects, subject: Subject, ahead: Sequence[Item]) -> str:
     """What the Pods need that these items start; "" if nobody. An app that is down is not kept so for a question that can close by itself."""
-    app = subjects.plan.entry(subject.id)
-    if isinstance(app, App) and app.after_start and {Cause.START, Cause.GITOPS} & {*map(cause_of, ahead)}:
+    starts_app = any(cause_of(item) in (Cause.START, Cause.GITOPS) for item in ahead)
+    if starts_app and isinstance(app := subjects.plan.entry(subject.id), App) and app.after_start:
         is_down = outages.is_down(subjects.journal.transitions(subject.id))
         entries = [entry for entry in app.after_start if not (is_down and entry.until_ready)]
         return needs_you(app.name, entries, "after each start") if entries else ""

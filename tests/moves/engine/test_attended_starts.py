@@ -136,7 +136,7 @@ def test_no_stops_a_rollback_with_the_command_and_the_next_one_asks_again(harnes
     owner.reactions = ["n"]
     error = harness.run(rollback())
     assert isinstance(error, NeedsOperator)
-    assert owner.commands[-1] in error.result.fix
+    assert owner.commands[-1] in error.failed.result.fix
     assert harness.run(rollback()).state == "prepared"
 
 
@@ -173,7 +173,7 @@ def test_app_that_is_down_goes_back_without_a_terminal(harness, owner):
     owner.reactions = ["kill"]
     harness.run(advance("started"))
     owner.has_terminal = False
-    assert "exec -it safe-0" in harness.run(rollback()).result.fix
+    assert "exec -it safe-0" in harness.run(rollback()).failed.result.fix
     harness.toy.opened = ON_K3S
     assert harness.run(rollback()).state == "prepared"
 

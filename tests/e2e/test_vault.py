@@ -48,7 +48,7 @@ def earlier_plan_gets_the_lines_to_paste(case):
     plan = yaml.safe_load(written)
     proposed = plan["apps"]["vault"].pop("after-start")
     file.write_text(yaml.safe_dump(plan))
-    assert "vault starts sealed" in case.migrate("preflight app vault")
+    assert "starts-need-no-person vault starts sealed" in case.migrate("preflight app vault")
     printed = re.search(r"(?ms)^ *after-start:$.*until: ready", case.last_output)
     assert yaml.safe_load(printed[0]) == {"after-start": proposed}
     file.write_text(written)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
@@ -21,6 +20,7 @@ from portkey_migrate.journal.stored_texts import STOP_AT_A_FAILURE
 from portkey_migrate.moves import registry, stored_items
 from portkey_migrate.moves.rollback.copies_back import replication_back
 from portkey_migrate.moves.rollback.runbook_script import CHECKS, FILES_ARE_COPIED_BACK, SOURCE_IS_QUIET, TARGET_IS_QUIET, Script
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 if TYPE_CHECKING:
     from portkey_migrate.systems.kube.api import Kube
@@ -116,10 +116,13 @@ class Runbook:
         else:
             pods = ["POD"]
             yield "   Put the name of each Pod in place of POD."
-        kubectl = ["kubectl", "--context", "CONTEXT-OF-K3S"]
-        with suppress(KeyError, Unreachable):  # K3s has ended
-            kubectl = [*cast("Kube", self.systems["source"]).kubectl()]
-        yield _code([[*kubectl, "-n", member.namespace, *attended.exec_arguments(pod)] for pod in pods], is_chain=False)
+        k3s = cast("Kube", self.systems["source"])
+        try:
+            commands = [KUBECTL.words_for(k3s, member.namespace, *attended.exec_arguments(pod)) for pod in pods]
+        except Unreachable:  # K3s has ended
+            yield "   Run this in each of them:"
+            commands = [[*attended.entry.command]]
+        yield _code(commands, is_chain=False)
 
     def _guards(self, item: Item) -> list[Sequence[str]]:
         """The calls of the script that have to succeed first. A shell runs what was pasted even after a failure, so some checks are repeated."""

@@ -14,6 +14,7 @@ from portkey_migrate.systems.kube import kube_of
 
 if TYPE_CHECKING:
     from portkey_migrate.core.cluster.context import Context
+    from portkey_migrate.systems.kube.api import Kube
 
 
 @dataclass(frozen=True)
@@ -25,7 +26,10 @@ class Client:
 
     def words(self, context: Context, side: str, namespace: str, *arguments: str) -> list[str]:
         """The words of a command. `namespace` is "" for a command that needs none."""
-        *front, _, name = kube_of(context, side).kubectl()
+        return self.words_for(kube_of(context, side), namespace, *arguments)
+
+    def words_for(self, cluster: Kube, namespace: str, *arguments: str) -> list[str]:
+        *front, _, name = cluster.kubectl()
         front[front.index("kubectl")] = self.program
         within = ["-n", namespace] if namespace else []
         return [*front, self.context_option, name, *within, *arguments]

@@ -7,15 +7,17 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.objects.object_rules import cleaned
+from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.session.inspect import _warnings
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.ports import CommandResult, DnsReply
+from portkey_migrate.moves.recipes.all_at_once import forward
 from portkey_migrate.systems import cilium
 from portkey_migrate.traffic.addresses.kept import addresses_are_kept
-from portkey_migrate.traffic.addresses.steps import without_source
+from portkey_migrate.traffic.addresses.steps import KeepNodePorts, without_source
 from portkey_migrate.traffic.home_dns import dns_servers, names_outlast_k3s
 from portkey_migrate.traffic.routes import routes_are_served
 from tests.support.homes import answer, context_of, load, write
@@ -99,6 +101,12 @@ def test_only_the_external_ip_of_a_machine_stays(planned):
     assert step.desired(copy, context) == {"spec.externalIPs": [MACHINE], "spec.externalTrafficPolicy": "Local"}
     assert context.inventory.serves_dns
     assert "will not answer at 192.0.2.77 (Service resolver/resolver), so" in addresses_are_kept(context).message
+
+
+def test_app_starts_before_a_node_port_is_changed(planned):
+    context = planned(service("notes", "game", type="NodePort", selector={"app": "notes"}, ports=[{"port": 7777, "nodePort": 30777}]))
+    steps = [type(item) for item in forward(context.app, context.inventory)["started"] if isinstance(item, (Scale, KeepNodePorts))]
+    assert steps == [Scale, Scale, KeepNodePorts]
 
 
 def test_copy_without_external_ips_has_no_policy_for_them():

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Ref, escape_key, value_at
@@ -151,8 +152,15 @@ def test_node_port_keeps_its_number_unless_another_service_has_it(original, verd
     assert [port["nodePort"] for port in change_of(KeepNodePorts("wiki", "wiki"), clusters)[0].after["spec.ports"]] == [30053, 31001]
 
 
-def test_only_a_reserved_node_port_is_worth_a_later_attempt():
-    step = KeepNodePorts("wiki", "wiki")
+def test_copy_is_created_with_the_node_ports_that_talos_can_give():
+    original = own(ports=[*PORTS, {"name": "low", "port": 22, "nodePort": 2222}])
+    clusters = clusters_with(original, target=[service("mail", "mail", ports=[{"port": 25, "nodePort": 30080}])])
+    sent = CopyObject("Service", "wiki", "wiki").sent_only(clusters.context(clusters.inventory()))
+    assert [port.get("nodePort") for port in sent["spec.ports"]] == [30053, None, None]
+
+
+@pytest.mark.parametrize("step", [KeepNodePorts("wiki", "wiki"), CopyObject("Service", "wiki", "wiki")])
+def test_only_a_reserved_node_port_is_worth_a_later_attempt(step):
     assert "Try again then" in step.fix_for(SendRefused(422, "Invalid", "Invalid value: 30053: provided port is already allocated"))
     assert not step.fix_for(SendRefused(422, "Invalid", "Invalid value: 53: provided port is not in the valid range"))
 

@@ -10,6 +10,7 @@ from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import with_node_names
 from portkey_migrate.apps.objects.namespace import CopySecret
+from portkey_migrate.apps.objects.node_ports import fix_for_node_port, with_node_ports
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
 from portkey_migrate.apps.platform.provided import pending, task_for_kind, tasks_before
 from portkey_migrate.apps.platform.shared_deployers import resource_name
@@ -18,7 +19,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.errors import Blocked, NotServed, Unreachable
+from portkey_migrate.core.errors import Blocked, NotServed, SendRefused, Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
@@ -86,6 +87,8 @@ class CopyObject(StepOnTalos):
     def sent_only(self, context: Context) -> Fields:
         """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
         content = self.content(context)
+        if self.object_kind == "Service":
+            return with_node_ports(self.ref(context), content, context)
         if "." not in self.object_kind and self.object_kind != DEFINITION:  # a definition is too large for the journal
             return content
         annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
@@ -101,6 +104,9 @@ class CopyObject(StepOnTalos):
             return (change.inverse,)
         stopped = self._stopped(context) if rule_of(self.object_kind).deletes_others else {}
         return (Change(change.ref, before={MADE_BY_FIELD: context.key, **stopped}, after=None),)
+
+    def fix_for(self, refusal: SendRefused) -> str:
+        return fix_for_node_port(refusal)
 
     def _stopped(self, context: Context) -> Fields:
         members = context.inventory.members if context.inventory is not None else ()

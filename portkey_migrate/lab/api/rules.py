@@ -214,6 +214,18 @@ def with_service_address(store: Store, cluster: str, kind: str, obj: Object) -> 
     return {**obj, "spec": {**spec, "clusterIP": address, "clusterIPs": spec.get("clusterIPs") or [address]}}
 
 
+def refuse_taken_node_ports(store: Store, cluster: str, service: Object, old: Object | None) -> None:
+    """Refuses a Service that asks for a node port in use. A new one is refused for this before its name is looked at."""
+    for index, number in enumerate(_node_ports_of(service)):
+        if number and number not in _node_ports_of(old or {}) and any(number in _node_ports_of(other) for other in store.list(cluster, "Service")):
+            cause = invalid_value(f"spec.ports[{index}].nodePort", number, "provided port is already allocated")
+            raise invalid("Service", "", service["metadata"]["name"], [cause])
+
+
+def _node_ports_of(service: Object) -> list[int | None]:
+    return [port.get("nodePort") for port in service.get("spec", {}).get("ports") or ()]
+
+
 #: Kubernetes leaves 30000 to 30085 to Services that name their port.
 _NODE_PORTS = range(30086, 32768)
 

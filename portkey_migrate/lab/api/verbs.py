@@ -31,7 +31,7 @@ from portkey_migrate.lab.api.message import (
     status_details,
     unsupported_value,
 )
-from portkey_migrate.lab.api.rules import validate, with_defaults, with_initial_status, with_service_address
+from portkey_migrate.lab.api.rules import refuse_taken_node_ports, validate, with_defaults, with_initial_status, with_service_address
 from portkey_migrate.lab.api.updates import (
     apply_patch,
     refuse_media,
@@ -165,6 +165,8 @@ def create(call: Call) -> Response:
     if kind.kind == "PersistentVolumeClaim":
         obj = _with_default_class(call, obj)
     admit(call.store, call.cluster, kind.kind, obj)
+    if kind.kind == "Service":
+        refuse_taken_node_ports(call.store, call.cluster, obj, None)
     obj = with_service_address(call.store, call.cluster, kind.kind, obj)
     try:
         created = call.store.create(call.cluster, kind.kind, obj, call.by, dry=call.dry)
@@ -243,6 +245,8 @@ def _write(call: Call, old: Object, new: Object, metadata: Object) -> Response:
     faults = uid_change_errors(old, metadata)
     if call.target.subresource == "":
         validate(kind, new, old, faults)
+        if kind.kind == "Service":
+            refuse_taken_node_ports(call.store, call.cluster, new, old)
         new = with_service_address(call.store, call.cluster, kind.kind, new)
     elif faults:
         raise invalid(kind.kind, kind.group, name, faults)

@@ -161,6 +161,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, required_checks=volumes.has_disks(inventory), switchover=True),
+            *addresses.after_start_without_source(inventory),
             *([Check("database-is-complete")] if is_counted else []),
         ],
         "routed": [*ask_name_server(inventory), Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],

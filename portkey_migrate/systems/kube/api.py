@@ -205,9 +205,7 @@ class Kube(KubeQuestions, ContainerLogs):
         path = kind.path(ref.namespace, ref.name)
         match change.call:
             case "create":
-                body = kubectl_commands.body(change, self._fields(change), kind)
-                made = self._write(ref, "POST", kind.path(ref.namespace, api_version=body["apiVersion"]), body, headers)
-                return str(value_at(made.json, "metadata.uid") or "")
+                return self._create(change, kind, headers)
             case "patch":
                 fields = {} if ref.kind == "Operation" else self._fields(change)
                 patch = operation.patch(change, seen.object or {}) if ref.kind == "Operation" else unflatten(fields)
@@ -220,6 +218,18 @@ class Kube(KubeQuestions, ContainerLogs):
                 options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": seen.uid}, "propagationPolicy": "Background"}
                 self._write(ref, "DELETE", path, options, headers)
         return ""
+
+    def _create(self, change: Change, kind: Kind, headers: Mapping[str, str]) -> str:
+        """Returns the UID. If a delayed duplicate has created a Service, the server objects to its node port, and not to its name."""
+        ref = change.ref
+        body = kubectl_commands.body(change, self._fields(change), kind)
+        try:
+            made = self._write(ref, "POST", kind.path(ref.namespace, api_version=body["apiVersion"]), body, headers)
+        except SendRefused as refusal:
+            if ref.kind == "Service" and refusal.status == _INVALID and self.raw(ref.kind, ref.namespace, ref.name) is not None:
+                raise Conflict(f"POST {ref}: it exists already") from None
+            raise
+        return str(value_at(made.json, "metadata.uid") or "")
 
     def _send_template(self, change: Change, seen: Observation, headers: Mapping[str, str]) -> None:
         ref = change.ref
@@ -311,7 +321,10 @@ class Kube(KubeQuestions, ContainerLogs):
         return NotServed(what, why=why, side=self.side, kind=name)
 
     def _shown(self, kind: str, thing: Mapping[str, Any]) -> Mapping[str, Any]:
-        return secret.masked(self._key, thing) if kind == "Secret" else thing
+        """An object for other packages. It names its kind, also if it comes from a list or an export (facts/kubernetes#lists)."""
+        served = self.kind(kind)
+        whole = {"apiVersion": served.api_version, "kind": served.kind, **thing}
+        return secret.masked(self._key, whole) if kind == "Secret" else whole
 
     def _version_for_watch(self, kind: str, namespace: str) -> str:
         """The version from which to watch objects that were read one by one. "": one of them has changed since, which a watch would miss."""

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
+from portkey_migrate.apps.objects.node_ports import node_ports_in_use
 from portkey_migrate.apps.platform.provided import pending, task_for_pool
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
@@ -56,7 +57,7 @@ def node_ports_are_free(context: Context) -> CheckResult:
     """No other Service of Talos has a node port of the app. That of a load balancer, which clients rarely use, is only a warning."""
     inventory = inventory_of(context)
     ports = [port for port in inventory.open_ports if port.node_port and not inventory.installed]
-    in_use = pools.node_ports_in_use(context) if ports else {}
+    in_use = node_ports_in_use(context) if ports else {}
     taken = [port for port in ports if in_use.get(port.node_port, _name(port)) != _name(port)]
     values = {"value": len(taken), "threshold": 0, "cluster": "target"}
     if not taken:

@@ -120,16 +120,6 @@ def holders_of(context: Context, side: str, address: str) -> list[str]:
     return [name_of(service) for service in context.list(side, "Service") if address in published_addresses(service)]
 
 
-def node_ports_in_use(context: Context, side: str = "target") -> dict[int, str]:
-    """The node ports of a cluster, each with `namespace/name` of its Service."""
-    return {
-        int(number): name_of(service)
-        for service in context.list(side, "Service")
-        for number in (*(port.get("nodePort") for port in value_at(service, "spec.ports") or []), value_at(service, "spec.healthCheckNodePort"))
-        if number
-    }
-
-
 def annotations_named(service: Manifest, names: Sequence[str]) -> dict[str, Any]:
     """Those of these annotations that a Service has, as field paths."""
     return {path: value for path in map(annotation_path, names) if (value := value_at(service, path))}

@@ -12,13 +12,13 @@ from typing import ClassVar
 
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
 from portkey_migrate.apps.network.route_addresses import published_addresses
+from portkey_migrate.apps.objects.node_ports import fix_for_node_port, node_port_for
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed, SendRefused
 from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, OpenPort, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
-from portkey_migrate.core.model.inventory import TCP
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
 from portkey_migrate.traffic.addresses import pools
@@ -80,7 +80,7 @@ class _OfService(Step):
 
 
 class KeepNodePorts(_OfService):
-    """Gives a Service on Talos the node ports that it has on K3s, as far as they are free. It parks a Service whose address moves later."""
+    """Gives the node ports of K3s to a Service that was created with others, as by Argo CD. It parks a Service whose address moves later."""
 
     kind = "node-ports"
     sharing = Sharing.WITH_APPS
@@ -88,11 +88,9 @@ class KeepNodePorts(_OfService):
     parks: bool = False
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        service, own = self._existing(observed, context), f"{self.namespace}/{self.service}"
-        in_use = pools.node_ports_in_use(context)
-        free = {(port.protocol, port.port): port.node_port for port in self._open_ports(context) if in_use.get(port.node_port, own) == own}
+        service = self._existing(observed, context)
         ports = [
-            {**port, "nodePort": number} if port.get("nodePort") and (number := free.get((port.get("protocol") or TCP, port["port"]))) else port
+            {**port, "nodePort": number} if port.get("nodePort") and (number := node_port_for(self.ref(context), port, context)) else port
             for port in value_at(service, "spec.ports") or []
         ]
         return {"spec.ports": ports, **(_parked(service, self._open_ports(context)[0].addresses[0]) if self.parks else {})}
@@ -111,13 +109,7 @@ class KeepNodePorts(_OfService):
         return result
 
     def fix_for(self, refusal: SendRefused) -> str:
-        """The port was free when the change was made (facts/kubernetes#node-ports-after-a-conflict)."""
-        if "port is already allocated" not in refusal.message:
-            return ""
-        return (
-            "Kubernetes keeps a node port reserved if two changes of a Service meet, and frees it within 10 minutes. Try again then. "
-            "If another Service on Talos has taken the port, give that one another `nodePort`"
-        )
+        return fix_for_node_port(refusal)
 
 
 class KeepExternalIps(_OfService):
@@ -305,7 +297,12 @@ def without_source(inventory: AppInventory) -> list[Item]:
     """If everything moves at once, K3s has ended before the Services exist on Talos."""
     takes = (TakeServiceAddress(*service, k3s_has_ended=True) for service in _moving(inventory))
     external = dict.fromkeys(KeepExternalIps(port.namespace, port.service) for port in _arriving(inventory) if port.external_ips)
-    return [*_keep_node_ports(inventory, parks=False), *external, *_allow(inventory), *takes, *share_addresses(inventory)]
+    return [*external, *_allow(inventory), *takes, *share_addresses(inventory)]
+
+
+def after_start_without_source(inventory: AppInventory) -> list[Item]:
+    """The load balancer has had time for its own changes of a new Service by now, and a refused node port does not keep the app from starting."""
+    return _keep_node_ports(inventory, parks=False)
 
 
 def _arriving(inventory: AppInventory) -> list[OpenPort]:

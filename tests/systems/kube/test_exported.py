@@ -42,6 +42,11 @@ def exported(api: Api) -> ExportedKube:
     return opened(api, text)
 
 
+def test_object_of_an_export_names_its_kind(api):
+    secret = exported(api).read(SECRET).object
+    assert (secret["apiVersion"], secret["kind"]) == ("v1", "Secret")
+
+
 def test_any_custom_resource_is_exported(api):
     kube = exported(api)
     assert kube.read(Ref("source", "PodMonitor.monitoring.coreos.com", "notes", "web")).object == MONITOR

@@ -64,6 +64,11 @@ def test_server_that_is_not_kubernetes_is_unreachable(api: Api) -> None:
         api.kube().identity()
 
 
+def test_items_of_a_list_get_the_kind_that_the_server_omits(api: Api) -> None:
+    api.on("GET", "/apis/apps/v1/deployments", reply(200, {"items": [{"metadata": {"name": "a"}}]}))
+    assert api.kube().list("Deployment")[0] == [{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"}}]
+
+
 def test_all_pages_of_a_list_are_read(api: Api) -> None:
     """A watch starts at the version of the list."""
     first = {"metadata": {"resourceVersion": "50", "continue": "next"}, "items": [{"metadata": {"name": "a"}}]}

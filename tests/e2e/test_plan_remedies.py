@@ -7,7 +7,6 @@ import subprocess
 import pytest
 import yaml
 
-from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.systems.kube.http_client import HttpClient
 from portkey_migrate.systems.local.real import RealTransport
 from tests.e2e import programs
@@ -16,8 +15,7 @@ from tests.e2e.site.waiting import wait_for
 from tests.homes.conftest import CASES
 from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of
 from tests.support.loaded_home import LoadedHome, fresh_talos
-
-FIRST = ("CustomResourceDefinition", "Namespace")
+from tests.support.uploaded_cluster import upload
 
 
 class ApiServer(Cluster):
@@ -26,28 +24,12 @@ class ApiServer(Cluster):
         self._start_datastore()
         self._start_api_server()
         wait_for("the API server", lambda: self.request("GET", "/readyz").ok)
-        self._uids = {}
-        for found in sorted(loaded.objects.values(), key=lambda found: found["kind"] not in FIRST):
-            self._create(json.loads(json.dumps(found)))
-            if found["kind"] == "Namespace":
-                self.kubectl("create", "serviceaccount", "default", f"--namespace={found['metadata']['name']}")
+        upload(loaded, self._call, lambda path: wait_for(path, lambda: self.request("GET", path).ok))
 
-    def _create(self, found):
-        metadata = found["metadata"]
-        metadata.pop("resourceVersion", None)
-        metadata.pop("creationTimestamp", None)
-        loaded_uid = metadata.pop("uid", None)
-        for owner in metadata.get("ownerReferences", ()):
-            owner["uid"] = self._uids[owner["uid"]]
-        if found["kind"] == FIRST[0]:
-            found["spec"]["versions"][0]["schema"] = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-        self._uids[loaded_uid] = self.kubectl(
-            "apply", "--validate=false", "--filename=-", "--output=jsonpath={.metadata.uid}", stdin=json.dumps(found)
-        )
-        if "status" in found and "." not in found["apiVersion"]:
-            self.merge(ObjectKey.of(found), {"status": found["status"]}, "--subresource=status")
-        if found["kind"] == "Node":  # no controller removes the taint of a new one
-            self.merge(ObjectKey.of(found), {"spec": {"taints": None}})
+    def _call(self, method, path, body):
+        reply = self.request(method, path, body)
+        assert reply.ok, reply.text
+        return reply.json()
 
     def merge(self, key, change, *options):
         kind, namespace, name = key

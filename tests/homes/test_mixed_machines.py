@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from tests.homes.machines import give_attic_32_bits, taint_cellar
 from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import claim, manifest, workload
@@ -14,10 +15,6 @@ NOTES = ("Deployment", "notes", "notes")
 def select_as_printed(home):
     lines = fix_of(home, CHECK).partition("\n")[2].partition("in its manifest")[0]
     home.k3s.put(with_pods(home.k3s.objects[NOTES], **yaml.safe_load(lines)))
-
-
-def give_attic_32_bits(home):
-    home.k3s.objects["Node", "", "attic"]["metadata"]["labels"]["kubernetes.io/arch"] = "arm"
 
 
 def test_no_registry_is_asked_about_an_app_if_all_machines_are_alike(load):
@@ -109,7 +106,7 @@ def test_files_of_postgresql_do_not_move_from_32_bits(load):
 @pytest.mark.parametrize("all_at_once", [False, True])
 def test_taint_keeps_an_app_from_the_machine_without_its_image(load, all_at_once):
     home = load("boards")
-    home.k3s.objects["Node", "", "cellar"]["spec"] = {"taints": [{"key": "pc", "effect": "NoSchedule"}]}
+    taint_cellar(home)
     build_images_for(home, "arm64")
     home.init(all_at_once=all_at_once)
     assert CHECK not in blocks(home, "app", "notes")

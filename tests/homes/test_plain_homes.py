@@ -1,5 +1,6 @@
 """Homes without any special trait."""
 
+from tests.homes.remedies import blocks
 from tests.support.manifests import manifest, workload
 
 NOTES = [manifest("Namespace//notes"), workload("Deployment/notes/notes")]
@@ -24,3 +25,9 @@ def test_server_of_three_machines_is_converted_last(load):
     assert last == "node/attic"
     assert set(home.plan.nodes) == {"attic", "cellar", "porch"}
     assert home.findings() == {}
+
+
+def test_init_container_and_sidecar_block_nothing(load):
+    home = load("three-machines", "init-containers")
+    home.init()
+    assert blocks(home) == set()

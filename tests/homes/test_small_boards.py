@@ -2,13 +2,13 @@
 
 import pytest
 
+from tests.homes.machines import make_small
 from tests.homes.remedies import blocks
 
 
 def with_small(load, *machines):
     home = load("boards")
-    for name in machines:
-        home.k3s.objects["Node", "", name]["status"]["allocatable"]["memory"] = "906Mi"
+    make_small(home, *machines)
     return home
 
 

@@ -2,9 +2,7 @@
 
 import re
 
-import yaml
-
-from tests.homes.conftest import CASES
+from tests.homes.machines import agent
 from tests.support.manifests import claim, manifest, website, workload
 
 MACHINES = ("attic", "cellar", "porch")
@@ -20,14 +18,6 @@ def data_on(*machines):
         yield manifest(f"Namespace//{machine}")
         yield from claim(machine, "data", local={"path": f"/data/{machine}"}, nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
         yield from website(machine, machine, claims=["data"])
-
-
-def agent(name, address, memory):
-    node = next(yaml.safe_load_all((CASES / "one-machine.yaml").read_text()))
-    node["metadata"] = {"name": name, "labels": {"kubernetes.io/hostname": name, "kubernetes.io/arch": "amd64"}}
-    node["status"]["addresses"][0]["address"] = address
-    node["status"]["allocatable"]["memory"] = memory
-    return node
 
 
 def test_one_machine_with_cloudnative_pg_is_not_sent_to_an_evening(load):

@@ -12,18 +12,10 @@ import yaml
 from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.inspection.machine_facts import MachineFacts
 from portkey_migrate.core.model.hardware import Disk, Hardware
-from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.systems.talos.schematics import id_of, upload_of
+from tests.homes.machines import DENIED, ODROID, PIS, as_boards, node
 from tests.support.homes import home_with_objects
 from tests.support.manifests import manifest, workload
-
-PIS = {"attic": "Raspberry Pi 5 Model B Rev 1.0", "porch": "Raspberry Pi 4 Model B Rev 1.4"}
-ODROID = "Hardkernel ODROID-N2Plus"
-DENIED = CommandResult(255, "", "root@192.0.2.11: Permission denied (publickey).")
-
-
-def as_boards(models):
-    return lambda machine, line: f"bios\naarch64\n\n{models[machine]}\n" if "uname -m" in line and machine in models else None
 
 
 def decisions(home):
@@ -34,16 +26,6 @@ def decisions(home):
 
 def settings(home):
     return yaml.safe_load(home.read("phases/migration.yaml"))
-
-
-def node(name, address="192.0.2.14", kernel="", annotations=None):
-    status = {
-        "addresses": [{"type": "InternalIP", "address": address}],
-        "allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"},
-        "conditions": [{"type": "Ready", "status": "True"}],
-        "nodeInfo": {"architecture": "arm64" if kernel else "amd64", "kernelVersion": kernel, "kubeletVersion": "v1.34.3+k3s1"},
-    }
-    return manifest(f"Node//{name}", labels={"kubernetes.io/hostname": name}, annotations=annotations or {}, status=status)
 
 
 def test_boards_and_a_pc_need_one_decision(load):

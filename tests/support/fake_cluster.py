@@ -26,7 +26,10 @@ class ReadOnlySystem:
 
 
 class FakeCluster(ReadOnlySystem):
-    """A cluster that answers from the manifests in `objects`, which a test may change."""
+    """A cluster that answers from the manifests in `objects`, which a test may change.
+
+    It replaces `Kube` and not the API server, so its lists have the `kind` that `Kube` adds.
+    """
 
     def __init__(self, manifests: Iterable[dict[str, Any]] = ()) -> None:
         self.objects: dict[tuple[str, str, str], dict[str, Any]] = {}  # by kind, namespace and name

@@ -6,13 +6,22 @@ from dataclasses import replace
 
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import BARE_KINDS, kind_name_of
+from portkey_migrate.lab.controllers.container_statuses import container_statuses
 from portkey_migrate.systems.kube.catalog import kind_of
 from portkey_migrate.systems.kube.exported import _selected, _split
 from portkey_migrate.systems.kube.http_client import ApiReply
+from tests.support.api_replies import as_item, as_served, is_built_in
 from tests.support.manifests import manifest
 
 CREATED = "2026-01-01T00:00:00Z"
-_ADDED_GROUPS = ("gateway.networking.k8s.io", "snapshot.storage.k8s.io")
+_REPLICAS = ("replicas", "readyReplicas", "availableReplicas")
+#: The numbers of Pods in the status of each kind of workload.
+_COUNTS = {
+    "Deployment": (*_REPLICAS, "updatedReplicas"),
+    "StatefulSet": (*_REPLICAS, "updatedReplicas"),
+    "ReplicaSet": _REPLICAS,
+    "DaemonSet": ("desiredNumberScheduled", "currentNumberScheduled", "updatedNumberScheduled", "numberReady", "numberAvailable"),
+}
 _REVIEWS = {
     "SelfSubjectRulesReview": {"resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}]},
     "SelfSubjectAccessReview": {"allowed": True},
@@ -23,7 +32,7 @@ class LoadedCluster:
     def __init__(self, name, manifests):
         self.name = name
         self.objects = {}  # by `ObjectKey`
-        self.kinds = {kind: _served(kind, "v1") for kind, group in BARE_KINDS.items() if _is_built_in(group)}
+        self.kinds = {kind: _served(kind, "v1") for kind, group in BARE_KINDS.items() if is_built_in(group)}
         self.put(manifest("Namespace//kube-system"), manifest("Namespace//default"), *sorted(manifests, key=lambda found: found["kind"] != "Node"))
 
     def kubectl(self):
@@ -36,21 +45,21 @@ class LoadedCluster:
             found["metadata"] = {"uid": "-".join((self.name, *key)), "resourceVersion": "1", "creationTimestamp": CREATED, **found["metadata"]}
             self.objects[key] = found
             self._serve(found)
-            if key.kind in ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"):
+            if key.kind in _COUNTS:
                 self._run(found)
 
     def all(self, kind):
         return [found for key, found in sorted(self.objects.items()) if key.kind == kind]
 
-    def call(self, method, path, query, body):
+    def call(self, method, path, query, body, headers):
         if method == "GET":
-            return self._get(path, query)
+            return self._get(path, query, headers.get("Accept", ""))
         if body.get("kind") in _REVIEWS:
             return _reply(201, {"status": _REVIEWS[body["kind"]]})
         assert "dryRun" in query, f"{method} {path} would change the cluster"
         return _reply(201, body)
 
-    def _get(self, path, query):
+    def _get(self, path, query, accept):
         if path == "/version":
             return _reply(200, {"gitVersion": self.all("Node")[0]["status"]["nodeInfo"]["kubeletVersion"]})
         if path in ("/api", "/apis"):
@@ -64,9 +73,9 @@ class LoadedCluster:
             return _reply(404, {"kind": "Status"})
         items = [found for found in self.all(kind.name) if namespace in ("", found["metadata"].get("namespace")) and _selected(found, query)]
         if not name:
-            return _reply(200, {"items": items, "metadata": {"resourceVersion": "1"}})
+            return _reply(200, {"items": [as_item(found, accept) for found in items], "metadata": {"resourceVersion": "1"}})
         found = self.objects.get((kind.name, namespace, name))
-        return _reply(200, found) if found else _reply(404, {"kind": "Status", "details": {"name": name}})
+        return _reply(200, as_served(found)) if found else _reply(404, {"kind": "Status", "details": {"name": name}})
 
     def _serve(self, found):
         """A program defines all its kinds, also those without an object."""
@@ -77,7 +86,7 @@ class LoadedCluster:
         kinds = {other: _served(other, version) for other in BARE_KINDS if BARE_KINDS[other] == group and other not in self.kinds}
         kinds[name] = replace(kind_of(name), versions=(version,), namespaced=bool(found["metadata"].get("namespace")))
         self.kinds |= kinds
-        if not _is_built_in(group):
+        if not is_built_in(group):
             self.put(*map(_definition, kinds.values()))
 
     def _run(self, workload):
@@ -86,11 +95,12 @@ class LoadedCluster:
         template = workload["spec"]["template"]
         nodes = [node["metadata"]["name"] for node in self.all("Node")]
         count = len(nodes) if kind == "DaemonSet" else workload["spec"].setdefault("replicas", 1)
-        workload.setdefault("status", dict.fromkeys(("replicas", "readyReplicas", "availableReplicas", "updatedReplicas"), count))
+        workload.setdefault("status", dict.fromkeys(_COUNTS[kind], count))
         owner = {"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": workload["metadata"]["uid"], "controller": True}
         child = {**template.get("metadata", {}), "namespace": workload["metadata"]["namespace"], "ownerReferences": [owner]}
         if kind == "Deployment":
-            self.put({**workload, "kind": "ReplicaSet", "metadata": {**child, "name": f"{name}-5d9c7"}})
+            status = {key: value for key, value in workload["status"].items() if key in _REPLICAS}
+            self.put({**workload, "kind": "ReplicaSet", "metadata": {**child, "name": f"{name}-5d9c7"}, "status": status})
             return
         for number in range(count):
             node = template["spec"].get("nodeSelector", {}).get("kubernetes.io/hostname", nodes[number % len(nodes)])
@@ -100,10 +110,6 @@ class LoadedCluster:
 def _served(name, usual_version):
     kind = kind_of(name)
     return replace(kind, versions=kind.versions[:1] or (usual_version,))
-
-
-def _is_built_in(group):
-    return "." not in group or (group.endswith(".k8s.io") and group not in _ADDED_GROUPS)
 
 
 def _definition(kind):
@@ -128,12 +134,8 @@ def _discovered(kind):
 
 
 def _running_pod(metadata, spec, address):
-    running = {"ready": True, "state": {"running": {"startedAt": CREATED}}}
-    containers = [
-        {"name": container["name"], "image": container["image"], "imageID": f"{container['image']}@sha256:{'0' * 64}", **running}
-        for container in spec["containers"]
-    ]
-    status = {"phase": "Running", "podIP": address, "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": containers}
+    containers = container_statuses(spec, lambda image: f"{image}@sha256:{'0' * 64}", CREATED)
+    status = {"phase": "Running", "podIP": address, "conditions": [{"type": "Ready", "status": "True"}], **containers}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": status}
 
 

@@ -97,10 +97,10 @@ class LoadedHome:
         assert not crash.exists(), crash.read_text()
         return Printed(code, out.getvalue(), err.getvalue())
 
-    def init(self, *, all_at_once=False, decides=True):
+    def init(self, *options, all_at_once=False, decides=True):
         """Writes the plan, and returns the first screen as one line."""
         printed = self.migrate(
-            "init", *(["--strategy", "all-at-once"] if all_at_once else []), *(["--target-context", "talos"] if self.talos else [])
+            "init", *options, *(["--strategy", "all-at-once"] if all_at_once else []), *(["--target-context", "talos"] if self.talos else [])
         )
         assert printed.code == 0, printed.text
         if decides:
@@ -158,9 +158,9 @@ class LoadedHome:
         world.talos.version = PROPOSED_TALOS
         return world
 
-    def _call(self, server, method, path, *, query=None, body=None, **_):
+    def _call(self, server, method, path, *, query=None, body=None, headers=None, **_):
         cluster = self.talos if urlsplit(server).hostname == TALOS else self.k3s
-        return cluster.call(method, path, query or {}, body or {})
+        return cluster.call(method, path, query or {}, body or {}, headers or {})
 
     def _run(self, argv, _timeout, stdin="", *_):
         if "list_files" in argv:  # no container has written a file

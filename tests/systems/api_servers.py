@@ -20,6 +20,7 @@ import pytest
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.settings import KubeContext
+from tests.support.api_replies import as_item
 from tests.support.fake_clock import FakeClock
 
 PEM = Path(__file__).parent / "loopback.pem"
@@ -39,7 +40,9 @@ Reply = Callable[[BaseHTTPRequestHandler], None]
 
 
 def reply(status: int, body: Any = None, *, lines: bool = False) -> Reply:
-    """A JSON reply. With `lines`, each element is a line of a chunked stream."""
+    """A JSON reply. With `lines`, each element is a line of a chunked stream. The items of a list lose what a real server omits."""
+    if isinstance(body, dict) and body.get("items"):
+        body = {**body, "items": [as_item(item) for item in body["items"]]}
 
     def send(handler: BaseHTTPRequestHandler) -> None:
         handler.send_response(status)

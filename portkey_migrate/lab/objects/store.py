@@ -192,7 +192,7 @@ class Store:
             raise AlreadyExistsError(existing)
         metadata = {
             key: value
-            for key, value in given_metadata.items()
+            for key, value in _without_empty_parts(given_metadata).items()
             if key not in ("resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
         }
         metadata["uid"] = uid or str(uuid.UUID(int=self.rng.getrandbits(128), version=4))  # the replay of a release gives its own
@@ -305,9 +305,7 @@ class Store:
         old_metadata = old["metadata"]
         metadata = {key: value for key, value in obj["metadata"].items() if key in old_metadata or key not in _OF_THE_SERVER}
         metadata |= {key: old_metadata[key] for key in _OF_THE_SERVER if key in old_metadata}
-        for empty in ("finalizers", "ownerReferences", "labels", "annotations"):
-            if empty in metadata and not metadata[empty]:
-                del metadata[empty]
+        metadata = _without_empty_parts(metadata)
         new = {**obj, "apiVersion": old["apiVersion"], "kind": kind, "metadata": metadata}
         if old == new:
             if not dry:
@@ -396,3 +394,7 @@ class Store:
         if len(log) > HISTORY + HISTORY // 4:
             self.oldest_version[cluster] = log[-HISTORY - 1].version
             del log[:-HISTORY]
+
+
+def _without_empty_parts(metadata: Mapping[str, Any]) -> Object:
+    return {key: value for key, value in metadata.items() if value or key not in ("finalizers", "ownerReferences", "labels", "annotations")}

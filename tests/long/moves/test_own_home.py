@@ -20,6 +20,7 @@ from portkey_migrate.commands.rehearsal.rehearse import rehearse
 from portkey_migrate.core.errors import Usage
 from portkey_migrate.lab.worlds import catalog as worlds
 from tests.commands.inspection.test_simulation import home_with_a_shop
+from tests.homes.conftest import CASES
 from tests.support.homes import answer, home_with_objects, write
 from tests.support.homes import home as lab_home
 from tests.support.lab_operator import canary, encodings, lab_operator
@@ -131,3 +132,11 @@ def test_home_is_rehearsed_with_a_talos_that_has_no_platform_yet(tmp_path):
     plan = own(home_with_objects([*objects, blog], fresh_talos()), tmp_path)
     document = rehearse("all", home=plan, home_state=tmp_path, folder=tmp_path / "run")
     assert (document["verdict"], document["reasons"]) == ("clean", [])
+
+
+@pytest.mark.world("fork")
+def test_app_with_data_and_init_containers_moves_and_returns(tmp_path):
+    text = "\n---\n".join((CASES / f"{case}.yaml").read_text() for case in ("three-machines", "init-containers"))
+    plan = own(home_with_objects(list(yaml.safe_load_all(text)), fresh_talos()), tmp_path)
+    document = rehearse("app/diary", home=plan, home_state=tmp_path, folder=tmp_path / "run", rollback_at="protected")
+    assert (document["verdict"], document["reasons"], document["refusal"]) == ("clean", [], "")

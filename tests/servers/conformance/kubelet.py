@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from types import TracebackType
 from typing import Any, Self
 
+from portkey_migrate.lab.controllers.container_statuses import container_statuses
 from tests.servers.conformance.cluster import Cluster
 from tests.servers.conformance.runners import Real
 from tests.servers.conformance.script import JSON, MERGE, Memory, Step
@@ -93,14 +94,10 @@ class Kubelet:
 
 def _running(pod: dict[str, Any]) -> dict[str, Any]:
     kinds = ("PodScheduled", "Initialized", "ContainersReady", "Ready")
-    started = {"running": {"startedAt": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"}}
-    containers = [
-        {"name": container["name"], "image": container["image"], "imageID": container["image"], "ready": True, "restartCount": 0, "state": started}
-        for container in pod["spec"]["containers"]
-    ]
+    containers = container_statuses(pod["spec"], lambda image: image, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
     address = "10.42.0.9"
     return {
-        "phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "containerStatuses": containers,
+        "phase": "Running", "podIP": address, "podIPs": [{"ip": address}], **containers,
         "conditions": [{"type": kind, "status": "True"} for kind in kinds],
     }  # fmt: skip
 

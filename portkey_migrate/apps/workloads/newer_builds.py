@@ -21,8 +21,9 @@ from typing import NamedTuple
 
 from portkey_migrate.apps.images import digest, digests_of
 from portkey_migrate.apps.objects.copying import pins_images
+from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
 from portkey_migrate.apps.workloads.placeholder_pods import NODES_WITH_IMAGES, Spec
-from portkey_migrate.apps.workloads.placeholders import LASTING, LONGEST_PULL, EndPlaceholder, MakePlaceholder, has_its_images, problem_of, waiting
+from portkey_migrate.apps.workloads.placeholders import LASTING, EndPlaceholder, MakePlaceholder, has_its_images, problem_of, waiting
 from portkey_migrate.core.cluster.context import Context, is_node_ready
 from portkey_migrate.core.cluster.local_images import keeps_old_build, own_template, with_own_template
 from portkey_migrate.core.cluster.names import ARGOCD, MADE_BY_FIELD
@@ -178,7 +179,7 @@ class PullTag(MakePlaceholder):
             return ok(f"node {self.node} has pulled {self.tag}", **{_TAG: self.tag})
         problem = problem_of(pod, change.ref, context)
         text = f"Pod {change.ref.name}: {problem or f'the pull of {self.tag} has not ended'}"
-        is_over = context.seconds_since(f"began:{self.name}") > (LASTING if problem else LONGEST_PULL)
+        is_over = context.seconds_since(f"began:{self.name}") > (LASTING if problem or context.migration.is_down() else LONGEST_PULL)
         return self._failure(text) if is_over else waiting(change.ref, text)
 
     def _failure(self, why: str) -> CheckResult:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field
 
-from portkey_migrate.apps.storage.helper_pods import PATIENCE, placed
+from portkey_migrate.apps.storage.helper_pods import placed
+from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, EXPORT_IMAGE, helper_image
 from portkey_migrate.core.model import Change, Fields
@@ -16,27 +17,17 @@ from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, TryResto
 from portkey_migrate.moves.trial.pods import probe_container
 from portkey_migrate.moves.trial.steps import TrialStep
 from portkey_migrate.moves.trial.volumes import SMALLER_COPY, restore_job
-from portkey_migrate.moves.trial.waits import TO_END, unless_never_ended, unless_never_started
+from portkey_migrate.moves.trial.waits import TO_END, unless_never_ended
 
 _BLOCK = 4096  # bytes that a file can take beyond its size
 _FOLDER = "/volume"
-
-
-class ExportForTrial(BackUpVolume):
-    """Exports a volume again. It has the name of any other export, by which later steps find its result."""
-
-    kind = "trial-export"
-    name_format = BackUpVolume.name_format.replace("{kind}", BackUpVolume.kind)
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return unless_never_started(super().verify(change, context), context, [self._job.pod])
 
 
 class MeasureRoom(TrialStep):
     """Measures the disk of a new claim before it is filled. local-path does not limit a volume, and the live apps have the same disk."""
 
     kind = "trial-room"
-    timeout = 5 * PATIENCE  # `while_silent` ends it
+    timeout = 2 * LONGEST_PULL  # `while_silent` ends it
     namespace: str  # of the app's claim
     claim: str
     place: Fields
@@ -78,9 +69,6 @@ class RestoreForTrial(TryRestore):
     def sent_only(self, context: Context) -> Fields:
         snapshot = snapshot_of(context, Job(self.namespace, self.claim, BACKUP, self.copy))
         return {"snapshot": snapshot, "image": helper_image(context, EXPORT_IMAGE), "place": self.place}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return unless_never_started(super().verify(change, context), context, [self._job.pod])
 
 
 class EndTrialRestore(EndExport):

@@ -13,10 +13,10 @@ from portkey_migrate.core.model.trials import TRIAL, tried_app
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.copy.copies import FIRST, TIMED
 from portkey_migrate.data.exports.repository import FOR_A_TRIAL
-from portkey_migrate.data.exports.steps import EndExport
+from portkey_migrate.data.exports.steps import BackUpVolume, EndExport
 from portkey_migrate.moves.trial.calls import declared_ports, target_ports
 from portkey_migrate.moves.trial.draft import Copy, Draft, with_address
-from portkey_migrate.moves.trial.exports import EndTrialRestore, ExportForTrial, MeasureRoom, RestoreForTrial
+from portkey_migrate.moves.trial.exports import EndTrialRestore, MeasureRoom, RestoreForTrial
 from portkey_migrate.moves.trial.pods import POD_NAME, AppPod
 from portkey_migrate.moves.trial.steps import (
     ASKER,
@@ -91,7 +91,7 @@ def _restore_volumes(draft: Draft) -> Iterator[Item]:
     trial = draft.namespace
     for copy in draft.copies:
         original = (copy.volume.namespace, copy.volume.claim)
-        yield ExportForTrial(*original, FOR_A_TRIAL)
+        yield BackUpVolume(*original, FOR_A_TRIAL)
         yield EndExport(*original, FOR_A_TRIAL)
         yield MeasureRoom(trial, "Pod", _measuring_pod(copy), *original, copy.place, side=draft.side)
         yield RemoveFromTrial(trial, "Pod", _measuring_pod(copy), side=draft.side)

@@ -11,7 +11,8 @@ from portkey_migrate.apps.assignment.references import settings_of
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.copying import copy_of
 from portkey_migrate.apps.storage.helper_pods import OWNERS, PATIENCE, failure_of_pod, placed
-from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, hanging_containers, has_no_node, newest_warning, problems_of
+from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL, LONGEST_START, pending_pod
+from portkey_migrate.apps.workloads.pod_problems import cannot_start, hanging_containers, has_no_node, newest_warning, problems_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
@@ -29,7 +30,7 @@ from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
 from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
 from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
-from portkey_migrate.moves.trial.waits import TO_END, TO_START, given_up, named, unless_never_ended
+from portkey_migrate.moves.trial.waits import TO_END, given_up, named, unless_never_ended
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
@@ -108,9 +109,13 @@ class TrialStep(Step):
         pod = context.get(ref).object
         if pod is None or failure_of_pod(pod).text:
             return block(f"{named(ref)} {failure_of_pod(pod).text or 'was deleted'}")
-        if context.seconds_since(f"silent:{name}") > TO_START:
-            return given_up(context, ref, f"has not reported in {duration(TO_START)}")
-        return not_yet(f"Pod {name}: {explain(context, ref, [pod])[0] or 'it has not reported yet'}", **_EACH_SECOND)
+        pending = pending_pod(context, ref)
+        waiting = not_yet(str(pending or f"{named(ref)} has not reported yet"), **_EACH_SECOND)
+        if pending is not None and pending.events.is_pulling and not pending.why:
+            context.observations.pop(f"silent:{name}", None)
+            return pending.failure(context) or waiting
+        is_over = context.seconds_since(f"silent:{name}") > LONGEST_START
+        return given_up(context, ref, f"has not reported in {duration(LONGEST_START)}") if is_over else waiting
 
     def shortage_in(self, context: Context, pod: str, report: Mapping[str, Any]) -> CheckResult | None:
         """A block if the probe in a Pod has found less than the reserve of the live apps."""
@@ -174,7 +179,7 @@ class StartProver(TrialStep):
     """Starts the probe before there is a policy. An address that it never reaches would prove nothing later."""
 
     kind = "trial-prover"
-    timeout = 5 * PATIENCE  # `while_silent` ends it
+    timeout = 2 * LONGEST_PULL  # `while_silent` ends it
     isolation: Isolation
 
     def sent_only(self, context: Context) -> Fields:

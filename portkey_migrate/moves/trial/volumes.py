@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field, replace
+from dataclasses import field
 from typing import Any
 
 from portkey_migrate.apps.storage.helper_pods import is_for_one_pod, node_of_app
@@ -19,7 +19,7 @@ from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, TRIAL, Job, exports_of
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
-from portkey_migrate.moves.trial.waits import TO_END, named, unless_never_ended, unless_never_started
+from portkey_migrate.moves.trial.waits import TO_END, unless_never_ended
 from portkey_migrate.systems.kube.quantities import value_of
 from portkey_migrate.traffic.relays.policies import COPY_POLICY
 
@@ -125,9 +125,6 @@ class CopyForTrial(CopyVolume):
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return ()  # `EndTrialCopy` removes all helpers
 
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return unless_never_started(super().verify(change, context), context, map(self._pass.pod, self._pass.sides()))
-
     def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         size = status["line"]["bytes"]
         if size <= self.limit:
@@ -136,8 +133,6 @@ class CopyForTrial(CopyVolume):
         return ok("too large, left empty", **({STARTS_EMPTY: text} if self.copy == FIRST else {}))
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
-        if reason == "no-connection":
-            return f". That is the node port of {named(replace(self._pass.pod('target'), kind='Service'))}"
         return f". {SMALLER_COPY}" if reason == "no-room" else ""
 
 

@@ -1,4 +1,4 @@
-"""Ends the waits for Pods of a trial that never start or never end. Neither says anything about the app."""
+"""Ends the waits for Pods of a trial that never report or never end. Neither says anything about the app."""
 
 from __future__ import annotations
 
@@ -13,8 +13,6 @@ from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import duration
 from portkey_migrate.systems.kube.clients import KUBECTL
 
-#: Seconds in which a Pod has to get a node, its volumes and the image of a helper.
-TO_START = 3 * PATIENCE
 #: Seconds in which a deleted Pod or claim has to be gone.
 TO_END = 2 * PATIENCE
 
@@ -28,15 +26,6 @@ def given_up(context: Context, ref: Ref, problem: str) -> CheckResult:
     pod = context.get(ref).object
     reasons = [newest_warning(context.systems[ref.system], ref, pod), *problems_of(pod)] if pod else []
     return block(f"{named(ref)} {problem}: {'; '.join(filter(None, reasons)) or 'Kubernetes gives no reason'}")
-
-
-def unless_never_started(result: CheckResult, context: Context, pods: Iterable[Ref]) -> CheckResult:
-    """The result of a step that may work for hours, or a block if one of its Pods stays pending."""
-    for ref in pods if result.verdict == "not-yet" else ():
-        seen = context.get(ref)
-        if value_at(seen.object, "status.phase") == "Pending" and context.seconds_since(f"pending:{ref}:{seen.uid}") > TO_START:
-            return given_up(context, ref, f"has not started in {duration(TO_START)}")
-    return result
 
 
 def unless_never_ended(result: CheckResult, context: Context, pods: Iterable[Ref]) -> CheckResult:

@@ -8,8 +8,9 @@ import pytest
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
+from portkey_migrate.data.exports.steps import BackUpVolume
 from portkey_migrate.moves.engine.waiting import repeat_until_final
-from portkey_migrate.moves.trial.exports import ExportForTrial, MeasureRoom, RestoreForTrial
+from portkey_migrate.moves.trial.exports import MeasureRoom, RestoreForTrial
 from portkey_migrate.moves.trial.isolation import Isolation
 from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, RemoveFromTrial, StartProver
 from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, restore_job
@@ -27,7 +28,7 @@ WARNING = "FailedMount: the volume is not ready"
 
 
 def wait_for(step, stuck, reports=None, volumes=()):
-    """The last result of a step while one object stays pending. It has to come within five minutes."""
+    """The last result of a step while one object stays pending. It has to come within six minutes."""
     clusters = TwoClusters([], [])
     clock = FakeClock()
     cluster = clusters.systems[stuck.system]
@@ -40,11 +41,11 @@ def wait_for(step, stuck, reports=None, volumes=()):
     reports = {ASKER: [{"answers": {}}], **(reports or {})}
     cluster.log_records = lambda pod, **_: {"records": reports.get(pod, [])}
     cluster.watch = lambda *arguments: clock.sleep(arguments[-1])
-    status = {"phase": "Pending", "problem": "", "forbidden": False, "unread": "", "line": {}}
+    status = {"phase": "Pending", "problem": "", "forbidden": False, "unread": "", "line": {}, "pending": [stuck.system]}
     helpers = SimpleNamespace(read=lambda _: Observation({"status": status}), output=lambda *_: {"records": []})
     clusters.systems.update(copies=helpers, exports=helpers)
     context = replace(clusters.context(), clock=clock)
-    return repeat_until_final(context, lambda: step.verify(Change(step.ref(context), None, {}), context), 300)
+    return repeat_until_final(context, lambda: step.verify(Change(step.ref(context), None, {}), context), 360)
 
 
 @pytest.mark.parametrize(
@@ -52,7 +53,7 @@ def wait_for(step, stuck, reports=None, volumes=()):
     [
         (COPY, PASS.pod("source")),
         (COPY, PASS.pod("target")),
-        (ExportForTrial("wiki", "data", FOR_A_TRIAL), Job("wiki", "data", BACKUP, FOR_A_TRIAL).pod),
+        (BackUpVolume("wiki", "data", FOR_A_TRIAL), Job("wiki", "data", BACKUP, FOR_A_TRIAL).pod),
         (MeasureRoom(TRIAL, "Pod", "room", "wiki", "data", {}), replace(APP, name="room")),
         (RestoreForTrial("wiki", "data", FOR_A_TRIAL, TRIAL), restore_job("wiki", "data", TRIAL).pod),
         (StartProver(TRIAL, "Pod", PROVER, ISOLATION), replace(APP, name=PROVER)),

@@ -40,7 +40,7 @@ _STEPS = (
     ("Try to restore the dump", "", "try-dump"),
     ("Back up on Talos", "Stop the backups on Talos", "sync-source backup-repository backup-schedule"),
     ("Take a snapshot of the data", "", "restore-point snapshot-files"),
-    ("Export the volumes", "", "back-up-volume try-restore trial-export"),
+    ("Export the volumes", "", "back-up-volume try-restore"),
     ("Restore the volumes", "", "restore-volume"),
     ("Replicate the database", "", "follow"),
     ("Start on {side}", "", "promote"),

@@ -314,12 +314,13 @@ class CreatedDisk(NamedTuple):
     gib: int
 
 
-def created_disk(context: Context, vm: int) -> CreatedDisk | None:
-    """The disk for Talos that the subject's move has asked Proxmox for. None: it has not yet."""
-    change = context.changes.get(AttachNewDisk(vm).name) or context.changes.get(CreateVm(vm).name)
+def outdated_disk(context: Context, node: Node) -> CreatedDisk | None:
+    """The disk for Talos that the node's move has asked Proxmox for, if the plan describes another one now."""
+    change = context.changes.get(AttachNewDisk(node.vm).name) or context.changes.get(CreateVm(node.vm).name)
     for value in change.sent_only.values() if change is not None else ():
         if found := re.match(r"([^:]+):(\d+),.*serial=", str(value)):
-            return CreatedDisk(found[1], int(found[2]))
+            created = CreatedDisk(found[1], int(found[2]))
+            return created if created != (node.machine.storage, node.machine.disk) else None
     return None
 
 

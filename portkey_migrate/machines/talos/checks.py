@@ -23,6 +23,7 @@ from portkey_migrate.core.model.talos_settings import host_name, minor, plan_pro
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.plan.edits import is_edited
 from portkey_migrate.core.text import count, listed
+from portkey_migrate.machines.proxmox.steps import outdated_disk
 from portkey_migrate.machines.talos.discovery import (
     CONTROL_PLANE,
     CONTROL_PLANE_LABEL,
@@ -205,7 +206,7 @@ def install_disk_is_known(context: Context) -> CheckResult:
         return unknown("only a node has a machine", cluster="talos")
     node = context.node
     waits: dict[str, Any] = {"cluster": "talos", OWNER_CAN_MEND: True}
-    if is_edited(context.plan, node) or install_disk.has_changed(hardware_of(context, node), node, context.plan.home):
+    if is_edited(context.plan, node) or outdated_disk(context, node) or install_disk.has_changed(hardware_of(context, node), node, context.plan.home):
         return block(f"the plan for {node.name} has changed since this installation began", _USES_THE_PLAN, **waits)
     try:
         disks, name = disks_to_erase(context, node)

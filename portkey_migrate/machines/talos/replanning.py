@@ -20,7 +20,7 @@ from portkey_migrate.core.hints import Fix, Fixes, Hint
 from portkey_migrate.core.model import Node, NodeInventory
 from portkey_migrate.core.model.hardware import Disk, Hardware
 from portkey_migrate.core.model.results import block
-from portkey_migrate.machines.proxmox.steps import created_disk
+from portkey_migrate.machines.proxmox.steps import outdated_disk
 from portkey_migrate.machines.talos.discovery import address_of, other_owner_of_mac
 from portkey_migrate.machines.talos.disks import room_on_smaller_disk
 from portkey_migrate.machines.talos.running_system import old_system
@@ -98,8 +98,7 @@ def _refuse_another_kind(node: Node, machine: NodeInventory, recorded_vm: int) -
 
 
 def _refuse_another_virtual_disk(context: Context, node: Node) -> None:
-    created = created_disk(context, node.vm)
-    if created is not None and created != (node.machine.storage, node.machine.disk):
+    if (created := outdated_disk(context, node)) is not None:
         raise _has_begun_with(node, f"`storage: {created.storage}` and `disk: {created.gib}`")
 
 

@@ -269,4 +269,8 @@ def test_other_vm_or_another_size_of_its_disk_is_refused(tmp_path, monkeypatch):
         assert is_refused("vm: 104", "vm: 999")
         operator.kill(*install, when=lambda: is_at(operator.state, "installed", "insert-iso"))
         assert is_refused("disk: 50", "disk: 80")
+        operator.kill(*install, when=lambda: is_at(operator.state, "installed", "apply-config"))
+        operator.change_plan("disk: 50", "disk: 80", "migration.yaml")
+        assert [operator.run_command(*install).code for _ in range(2)] == [7, 3]
+        operator.change_plan("disk: 80", "disk: 50", "migration.yaml")
         assert operator.run_command(*install).code == 0

@@ -14,7 +14,7 @@ from portkey_migrate.systems.kube.http_client import HttpClient
 from portkey_migrate.systems.kube.listings import METADATA
 from portkey_migrate.systems.local.real import RealClock, RealTransport
 from tests.homes.conftest import load  # noqa: F401 - a fixture
-from tests.homes.machines import MACHINES
+from tests.homes.machines import DENIED, MACHINES
 from tests.homes.remedies import build_images_for
 from tests.lab.contract.client import HANG
 from tests.servers.conformance.cluster import Cluster
@@ -98,6 +98,8 @@ def test_plan_and_preflight_run_for_each_subject(load, serve, name, strategy):  
             printed = home.migrate(verb, *subject, "-o", "wide")
             if subject[:1] == ["task"] and _TOO_EARLY.search(printed.err):
                 assert printed.code == 3
+            elif DENIED.stderr in printed.err:
+                assert printed.code == 10
             else:
                 assert printed.code in statuses, printed.text
                 assert "PKM-" not in printed.err, printed.text

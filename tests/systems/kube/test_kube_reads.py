@@ -16,6 +16,8 @@ from portkey_migrate.systems.kube.http_client import HttpClient, RequestFailed
 from tests.systems.api_servers import Api, discovery_reply, error_reply, reply, reset_connection
 
 DEPLOYMENT: dict[str, Any] = {
+    "apiVersion": "apps/v1",
+    "kind": "Deployment",
     "metadata": {"name": "speedtest", "namespace": "speedtest", "resourceVersion": "41", "uid": "u-1"},
     "spec": {"replicas": 1},
 }

@@ -111,7 +111,7 @@ def home(open_case):
 
 def test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back(home):
     start_users_of(home, "podcasts")
-    rule = ["FORWARD", "--table=mangle", "--protocol=tcp", f"--dport={COPY_PORT}", "--jump=DROP"]
+    rule = f"FORWARD -t mangle -p tcp --dport {COPY_PORT} -j DROP".split()
     run(*home.source.machine.enter, "iptables", "--wait", "--insert", *rule)
     try:
         refusal = home.migrate("advance app podcasts --to protected -y", status=6)

@@ -105,6 +105,7 @@ class Batches:
             self.run.say(
                 {"event": "note", "text": f"{self.run.transition.subject}: {applied.row.name}: {result.message.rstrip('.')}. Starting it again"}
             )
+            result = result.changed(message="it starts again")
         self._sent_ahead[n] = self.sender.apply(applied.row, item)
         return result.changed(verdict="not-yet")
 

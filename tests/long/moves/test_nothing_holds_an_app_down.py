@@ -73,9 +73,9 @@ class Owner:
             typed.append(command)
             printed = re.findall(r"migrate (rollback app notes(?: --[a-z-]+)?)", result.err.rpartition("Next")[2])
             command = next((line for line in printed if line not in typed), "")
-            assert command, f"a dead end: {result.err[-2000:]}"
-            if "--without-copy" in command and not self.operator.apps_down():
+            if (not command or "--without-copy" in command) and not self.operator.apps_down():
                 break
+            assert command, f"a dead end: {result.err[-2000:]}"
 
     def served_by(self):
         """The cluster that serves the app, with each write."""
@@ -164,7 +164,8 @@ def test_requested_rollback(owner_after, fault):
     with owner_after(MOVE) as owner:
         owner.meets(f"never {fault}")
         owner.follows(ROLL_BACK)
-        assert owner.served_by() == ("source" if owner.operator.states()["app/notes"] == "prepared" else "target")
+        is_needed = fault.way == "pulled" or (fault.name == BACK and (fault.cluster, fault.way) != ("target", "ready"))  # nobody calls a sender
+        assert owner.served_by() == ("target" if is_needed else "source")
         assert owner.has_heard_of(fault), owner.said[-3000:]
         assert owner.longest_downtime() < 60, "what the rollback needs is seen working before the stop"
 

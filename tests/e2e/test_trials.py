@@ -139,6 +139,7 @@ def test_trial_leaves_the_reserve_of_talos_and_the_app_moves_without_it(case, sm
         ("volumes: [", "volumes: [{name: more, persistentVolumeClaim: {claimName: more}}, "),
     )
     case.source.wait_for_workloads("notes")
+    case.site.set_address("notes.home.arpa", case.source.machine.address)
     for name in ("notes", "more"):
         (case.source.volume_folder("notes", name) / "film").write_bytes(b"x" * 20 * MIB)
     case.init(trials=True)

@@ -12,7 +12,8 @@ from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.hardware import LINK_TO_TOP
 from portkey_migrate.data.copy.copies import AGAIN, LAST, TIMED
-from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, KeepSender, MakeEmptyClaim, MakeMissingClaim
+from portkey_migrate.data.copy.empty_claims import MakeEmptyClaim, MakeMissingClaim
+from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, KeepSender
 from portkey_migrate.data.disks.steps import LinkTopFolder, MountOnK3s, MountOnTalos, UnmountOnK3s, UnmountOnTalos
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore

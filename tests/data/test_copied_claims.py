@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from portkey_migrate.core.model import Change, Ref
-from portkey_migrate.data.copy.steps import MakeEmptyClaim
+from portkey_migrate.data.copy.empty_claims import MakeEmptyClaim
 from portkey_migrate.data.volumes.claims import POLICY
 from portkey_migrate.data.volumes.definitions import ACCEPTED, KeepFromFlux, claims_fit_their_definitions, gitops_keeps_the_claims
 from portkey_migrate.data.volumes.retention import OWN_POLICY, ReleaseCopy, RestorePolicy, RetainCopy

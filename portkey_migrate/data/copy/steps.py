@@ -10,10 +10,9 @@ from portkey_migrate.apps.storage.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
-from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.losses import known_loss
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, flatten, kept_files, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, kept_files, value_at
 from portkey_migrate.core.model.losses import EDITION_6
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
@@ -42,7 +41,6 @@ from portkey_migrate.data.copy.kept_place import PREFERRED, REQUIRED, WAIVED
 from portkey_migrate.data.copy.store import CLAIM, folders_of_app, size_for, store_of
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.data.copy.volume_copy.tree import WORK
-from portkey_migrate.data.volumes.claims import MakeClaim, spec_of_copy
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.
@@ -363,9 +361,8 @@ class CopyVolume(_OfPass):
     def _without_return(self, problem: str, context: Context) -> CheckResult:
         what = f"a rollback could not copy claim {self.label} back, because Pods on Talos do not reach {self._pass.return_service}"
         fix = "let Pods on Talos reach all node ports of K3s (TCP 30000-32767 by default)"
-        return known_loss(
-            context, "copy-back", f"{what}: {copies_of(context).for_display(self._pass.pod(self.sender), problem)}", fix, edition=EDITION_6
-        )
+        said = copies_of(context).for_display(self._pass.pod(self.sender), problem)
+        return known_loss(context, "copy-back", f"{what}: {said}", fix, edition=EDITION_6)
 
     def _exposed_files(self, line: Mapping[str, Any]) -> dict[str, list[str]]:
         """By side, the kept files that the program has seen in the volume."""
@@ -420,7 +417,8 @@ class CopyVolume(_OfPass):
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
         """What the operator can do about an error of the program."""
         if reason == NO_ROOM_TO_KEEP and self.copies_back:
-            return ". Free some room on K3s, enlarge the claim for kept files, or name another claim there as `keep-replaced-in` of the app in phases/apps.yaml"
+            other = "name another claim as `keep-replaced-in` of the app in phases/apps.yaml"
+            return f". Free some room on K3s, enlarge the claim for kept files, or {other}"
         if reason == KEPT_IS_MISSING:
             where = f". It was in claim {store_of(self._pass.written_claim).name}, or in the one that `keep-replaced-in` has named"
             where += "".join(f", and {why}" for why in ClaimFailures.of(self._pass, context).unusable.values())
@@ -501,31 +499,6 @@ class EndPull(EndCopy):
     helpers = PULL
 
 
-class MakeEmptyClaim(MakeClaim):
-    """Creates a claim like that on the source, with the class and size that the plan names. Its first Pod gives it a volume."""
-
-    kind = "empty-claim"
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        ref = self.ref(context)
-        if observed.object is not None and not value_at(observed.object, MADE_BY_FIELD):
-            raise Blocked(
-                f"claim {ref.namespace}/{ref.name} exists on Talos, and the copy would replace its files",
-                why="`migrate` has not created it. Save what you need from it, then delete it",
-            )
-        original = context.get(Ref("source", ref.kind, ref.namespace, ref.name)).object
-        if original is None:
-            raise Blocked(f"claim {ref.namespace}/{ref.name} is not on the source", check="claim-is-bound")
-        copied = context.inventory.copied if context.inventory is not None else ()
-        volume = next(volume for volume in copied if (volume.namespace, volume.claim) == (ref.namespace, ref.name))
-        # For local-path. To a `local` volume the kubelet would apply an `fsGroup` that the folder has never had.
-        of_folder = {"metadata.annotations.volumeType": "hostPath"} if volume.folder and observed.object is None else {}
-        return {MADE_BY_FIELD: context.key, **of_folder, **flatten(spec_of_copy(original, volume, context), "spec")}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return Step.verify(self, change, context)
-
-
 def _figures(line: Mapping[str, Any]) -> Iterator[str]:
     """What the program has written, for the operator."""
     if not line["files_total"]:  # a scan does not know them
@@ -537,15 +510,3 @@ def _figures(line: Mapping[str, Any]) -> Iterator[str]:
         yield f"{mebibytes(line['rate'])}/s"
     if line.get("seconds_left") is not None:
         yield f"{duration(int(line['seconds_left']))} left"
-
-
-class MakeMissingClaim(MakeEmptyClaim):
-    """Creates an empty claim unless the app has one of this name. A copy into that one keeps the files that it replaces.
-
-    It is for an app that Talos has already.
-    """
-
-    kind = "missing-claim"
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        return {} if observed.object is not None else super().desired(observed, context)

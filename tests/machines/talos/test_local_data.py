@@ -7,7 +7,7 @@ import pytest
 from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.model import Observation, Ref
 from portkey_migrate.core.model.results import ok, warn
-from portkey_migrate.data.copy.steps import MakeEmptyClaim
+from portkey_migrate.data.copy.empty_claims import MakeEmptyClaim
 from portkey_migrate.machines.proxmox.steps import AttachNewDisk, DetachDisk
 from portkey_migrate.machines.talos.disks import talos_disk_has_no_data
 from tests.machines.proxmox.fake_vms import FakeVms

@@ -30,7 +30,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `since_mark` | Files that neither side has changed or moved since the source was marked are not read: they were proved equal then |
 | `allow_empty` | A source that is empty, or is not the expected one, is copied all the same |
 | `seal` | After this last pass the receiver ends with status 0, and makes no other pass if it is started again |
-| `throwaway` | Bytes. An early pass leaves a volume that an app can start on, although nothing is proved. A larger source is only measured |
+| `throwaway` | Bytes. An early pass keeps to `reserve.py`, and leaves an unproved volume that an app can start on. A larger source is only measured |
 | `return_port` | After the pass, the receiver tries to reach the sender through this port of `$HOST_IP`. `no_return` of the result says why not |
 | `patience` | Seconds without a connection after which the pass fails (300) |
 
@@ -49,7 +49,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 The phases with figures are `scan` and `send`; `rate` is in bytes a second. `sha256` covers all paths, metadata and contents, and is null unless the
 pass is the last. The line `done` can also have `warnings`, `lost_acl`, `witnesses` and the fields of `report.py`. Its `exposed_on_sender` and
 `exposed_on_receiver` name kept files that lie in the volumes. The reasons are `no-room`, `no-room-to-keep`, `kept-is-missing`, `source-is-empty`,
-`other-volume`, `still-written`, `unfinished-source`, `no-connection`, `sealed` and `failed`. The other commands print
+`no-reserve`, `other-volume`, `still-written`, `unfinished-source`, `no-connection`, `sealed` and `failed`. The other commands print
 
     {"phase": "listen", "port": 8474, "unfinished": false}
     {"phase": "restored", "kept": {"folder": "…", "files": 2, "bytes": 700}}

@@ -330,7 +330,7 @@ class JudgeTrial(TrialStep):
             calls=calls_outside(context, self.trial, calls, self.isolation.outside, self.side),
             needs=self.needs,
             empty=[*self.empty, *too_large],
-            start_seconds=None if unready else _start_seconds([*pods.values()], [*reports.values()]),
+            start_seconds=None if unready else _start_seconds([*pods.values()], [*reports.values()], context.waited_for_a_person),
             lacks_mounts=self.lacks_mounts,
             fails_alone=silent == {*pods} or any(_fails_alone(pods[name], is_silent=name in silent) for name in unready),
             start_on_k3s=self.start_on_k3s,
@@ -371,9 +371,9 @@ def _why_unready(context: Context, ref: Ref, pod: Pod) -> str:
     return f"Pod {ref.name} is not ready: {'; '.join(reasons) or 'its containers have not started'}"
 
 
-def _start_seconds(pods: Sequence[Pod], reports: Sequence[Mapping[str, Any]]) -> float | None:
+def _start_seconds(pods: Sequence[Pod], reports: Sequence[Mapping[str, Any]], for_a_person: float) -> float | None:
     """From the moment at which the app could start until it was ready and answered, by the clocks of its nodes. Conditions have whole seconds."""
     beginnings = [float(report["began"]) for report in reports if "began" in report]
     ready = [datetime.fromisoformat(condition_of(pod, "Ready")["lastTransitionTime"]).timestamp() for pod in pods]
     answered = [float(answer["since"]) for report in reports for answer in report.get("answers", {}).values()]
-    return max(round(max([*ready, *answered]) - min(beginnings), 1), 1.0) if beginnings else None
+    return max(round(max([*ready, *answered]) - min(beginnings) - for_a_person, 1), 1.0) if beginnings else None

@@ -134,6 +134,11 @@ def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
     return [step(volume.namespace, volume.claim, sender, copy, volume.qualified) for step, copy in steps for volume in inventory.copied]
 
 
+def check_copy_back(inventory: AppInventory) -> list[Item]:
+    """After the pass `again`, which has tried the connection."""
+    return [Check("copy-back-can-connect")] if inventory.copied else []
+
+
 def check_downtime(inventory: AppInventory) -> list[Item]:
     """Estimates the downtime from the pass before it, and from a checkpoint of each replicated database."""
     return [Check("downtime-fits-the-limit")] if inventory.copied or inventory.replicated else []

@@ -114,7 +114,7 @@ def test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back(home):
     rule = f"FORWARD -t mangle -p tcp --dport {COPY_PORT} -j DROP".split()
     run(*home.source.machine.enter, "iptables", "--wait", "--insert", *rule)
     try:
-        refusal = home.migrate("advance app podcasts --to protected -y", status=6)
+        refusal = home.migrate("advance app podcasts --to protected -y", status=3)
     finally:
         run(*home.source.machine.enter, "iptables", "--wait", "--delete", *rule)
     assert "- app/podcasts:copy-back" in refusal

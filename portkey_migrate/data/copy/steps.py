@@ -11,9 +11,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, kept_files, value_at
-from portkey_migrate.core.model.losses import EDITION_6
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import OnRollback, Retry, Step
@@ -45,6 +43,8 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 
 #: The `reason` of the program if a copy back could only go on without saving what it replaces.
 NO_ROOM_TO_KEEP = "no-room-to-keep"
+#: A value of the result of the pass `again`: why its receiver does not reach its sender, or "".
+NO_RETURN = "no_return"
 #: By `reason`: the annotation with which the operator confirms the volume.
 _CONFIRMATIONS = {"source-is-empty": MAY_BE_EMPTY, "other-volume": COPY_ANYWAY}
 #: With `seal`, the receiver ends after the pass, so the app can start without waiting for a Pod.
@@ -342,8 +342,8 @@ class CopyVolume(_OfPass):
         if "entries" in line:
             text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
             values[_STORE_SIZE] = size_for(line["entries"], line["bytes"])
-        if line.get("no_return"):
-            return self._without_return(line["no_return"], context)
+        if NO_RETURN in line:
+            values[NO_RETURN] = line[NO_RETURN] and copies_of(context).for_display(self._pass.pod(self.sender), line[NO_RETURN])
         seen = self._exposed_files(line)
         values |= {kept_files.EXPOSED: seen} if seen else {}
         if self.copy == TIMED and not self.copies_back:
@@ -357,12 +357,6 @@ class CopyVolume(_OfPass):
             values |= {kept_files.STORE: store_of(self._pass.written_claim).name} if STORED_IN in folders else {}
             text = text if self.copies_back else where
         return CheckResult("warn" if warnings else "ok", values, ". ".join([text, *warnings])).changed(fix=Fix(to_copy=fix))
-
-    def _without_return(self, problem: str, context: Context) -> CheckResult:
-        what = f"a rollback could not copy claim {self.label} back, because Pods on Talos do not reach {self._pass.return_service}"
-        fix = "let Pods on Talos reach all node ports of K3s (TCP 30000-32767 by default)"
-        said = copies_of(context).for_display(self._pass.pod(self.sender), problem)
-        return known_loss(context, "copy-back", f"{what}: {said}", fix, edition=EDITION_6)
 
     def _exposed_files(self, line: Mapping[str, Any]) -> dict[str, list[str]]:
         """By side, the kept files that the program has seen in the volume."""

@@ -112,6 +112,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *count_and_dump(app, inventory),
             *replication.follow(inventory, "target"),
             *volumes.copy(inventory, "source", "again"),
+            *volumes.check_copy_back(inventory),
             *volumes.record_writer(inventory),
             *volumes.check_downtime(inventory),
             *volumes.check_disks(inventory),

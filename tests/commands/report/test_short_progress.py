@@ -213,3 +213,10 @@ def test_wait_quotes_its_error_only_when_it_is_no_longer_normal():
     assert pipe.lines(normal)[-1].endswith("waiting for an answer")
     assert pipe.lines(normal) == []
     assert pipe.lines(late)[-1].endswith("waiting for an answer: connection refused")
+
+
+def test_plain_output_has_a_line_for_each_new_reason_of_a_wait():
+    pipe = Progress(UTC)
+    reasons = {3: "0 of 2 Pods ready", 20: "1 of 2 Pods ready", 30: "FailedMount: no disk", 31: "BackOff", 50: "FailedMount: no disk", 60: "BackOff"}
+    printed = [at for at, why in reasons.items() if pipe.lines({"event": "wait", "subject": APP, "name": "start", "why": why, "for": at})]
+    assert printed == [3, 30, 60]

@@ -304,6 +304,7 @@ def test_downtime_is_estimated_from_the_pass_and_the_start(home: Home, monkeypat
     """A Pod that became ready hours after its start has only had a failed probe."""
     conditions = [{"type": "Ready", "status": "True", "lastTransitionTime": f"2026-01-10T{ready_at}Z"}]
     pod = {"status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {"startedAt": "2026-01-10T10:00:00Z"}}}]}}
+    pod |= {"metadata": {"namespace": APP}, "spec": {"containers": [{"name": "web", "image": "notes:1"}]}}
     monkeypatch.setattr("portkey_migrate.data.downtime.pods_of", lambda *_: [pod])
     change = home.start(TIMED)
     home.answer(**{**DONE, "seconds": seconds})

@@ -239,7 +239,7 @@ def test_way_of_the_copy_back_is_tried_before_the_stop(owner_after):
         plan.write_text(f"{plan.read_text()}edition: 6\naccept-losses:\n")
         owner.meets(f"never {Fault('source', 'Service', BACK, 'ready')}")
         refusal = owner.types(MOVE)
-        assert refusal.code
+        assert refusal.code == 3
         assert owner.longest_downtime() == 0
         plan.write_text(plan.read_text() + re.findall(r"- app/notes:\S+", refusal.err)[-1])
         assert owner.types(MOVE).code == 0

@@ -17,7 +17,7 @@ def announcement(image, stopped_at):
     """Of an app that was stopped on K3s at that hour, and runs on Talos. The snapshots are from 12 o'clock."""
     typical = kinds.by_name("app").typical("notes", "copied")
     inventory = replace(typical, volumes=(replace(typical.volumes[0], claim="data", way=COPY, image=image, share=""),), shares=(), replicated=())
-    app = SimpleNamespace(id="app/notes", kind="app", method="copy", state="protected")
+    app = SimpleNamespace(id="app/notes", kind="app", name="notes", method="copy", state="protected")
     move = SimpleNamespace(id=stopped_at, purpose=None, outcome="done", reaches="protected", ended=TAKEN)
     rows = [
         SimpleNamespace(item={"effect": effect}, attempt=1, sent_at=TAKEN.replace(hour=stopped_at)) for effect in ("stops:source", "starts:target")
@@ -25,6 +25,7 @@ def announcement(image, stopped_at):
     journal = SimpleNamespace(subjects=lambda: [app], transitions=lambda _: [move], rows=lambda _: rows)
     subjects = SimpleNamespace(
         journal=journal,
+        plan=SimpleNamespace(apps={}),
         of_source=lambda: None,
         find=lambda _: app,
         recorded_method=lambda _: "copy",

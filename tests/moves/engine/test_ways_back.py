@@ -12,6 +12,7 @@ from portkey_migrate.core.errors import Refused
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.data.cloudnative_pg.replication import AdmitClients, EndInstances, Follow, Promote, StopWrites
+from portkey_migrate.data.copy.copies import Copies
 from portkey_migrate.data.copy.steps import CopyVolume
 from portkey_migrate.journal.rows import NewRow, Row
 from portkey_migrate.moves import stored_items
@@ -43,6 +44,7 @@ class Cluster:
 
 def rolling_back(source, target):
     systems = {"source": Cluster(source), "target": Cluster(target)}
+    systems["copies"] = Copies(systems, None, b"")
     return Context(
         "app/shop", "pm-1", None, systems, None, None, plan=EMPTY_PLAN, migration=NothingBegun(), identity={"target": ("", "")}, rolling_back=True
     )

@@ -130,7 +130,8 @@ class Progress:
         printed = self._waits.setdefault(str(event.get("name", "")), {})
         seconds = float(event.get("for") or 0.0)
         reason = "" if event.get("normal") or "progress" in event else _FIGURE.sub("", str(event.get("why")))
-        if reason in printed or seconds < (max(printed.values()) + _BETWEEN_REASONS if printed else FIRST_WAIT):
+        earliest = max((second + _BETWEEN_REASONS for text, second in printed.items() if text), default=FIRST_WAIT)
+        if reason in printed or seconds < earliest:
             return []
         printed[reason] = seconds
         return [_wait(event)]

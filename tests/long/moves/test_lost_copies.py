@@ -54,10 +54,11 @@ def test_last_pass_is_made_again_after_migrate_and_a_pod_were_killed(move, lost)
     assert writes_of(move) == ("target", 0, 0)
 
 
-def test_copy_back_continues_after_a_kill_between_its_two_pods(move):
+@pytest.mark.parametrize("crash_point", [3, 9, 13])
+def test_copy_back_continues_after_a_kill_before_it_has_its_two_pods(move, crash_point):
     move.run("advance")
-    kill_in(move, "rollback", "copy-again:target/notes", 9)
-    assert "attempt 2" in move.run("rollback")
+    kill_in(move, "rollback", "copy-again:target/notes", crash_point)
+    assert "attempt 3" in move.run("rollback"), "one for each Pod, and the one that was killed"
     assert writes_of(move) == ("source", 0, 0)
     assert move.verdict()["reasons"] == []  # no helper was created twice
 

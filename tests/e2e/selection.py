@@ -42,6 +42,7 @@ LONG_TESTS = (
 SHORT = (
     "test_boards.py",
     "test_database_scripts.py",
+    "test_dhcp_server.py",
     "test_failed_installation.py",
     "test_first_guide.py",
     "test_host_settings.py",

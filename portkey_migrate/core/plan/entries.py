@@ -253,7 +253,7 @@ class NodeEntry(MachineEntry):
     vm: Annotated[int, Field(ge=100, description="VM id in Proxmox VE")] | None = None
     mac: MacAddress | None = Field(None, description="MAC address by which a machine without `vm` is recognized.")
     board: Annotated[Text, Field(json_schema_extra={"enum": list(BOARDS)}), _ANY_CASE] | None = Field(
-        None, description="Talos' overlay for a single-board computer. You write Talos to a new card or disk, and swap it for that of K3s."
+        None, description="Talos' overlay for a single-board computer. You write Talos to a new card, and swap it for that of K3s."
     )
     becomes: Annotated[Literal["controlplane", "worker"], _ANY_CASE]
     agent: bool = Field(default=False, description="It is an agent of K3s, so `migrate lint` does not count it as a member of etcd.")

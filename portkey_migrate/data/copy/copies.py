@@ -13,7 +13,7 @@ from __future__ import annotations
 import hashlib
 import hmac
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -50,7 +50,7 @@ MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
 COPY_ANYWAY = "portkey-migrate.io/copy-anyway"
 #: In the change for the rollback runbook: the fence is the quota of an earlier release.
 HAS_EARLIER_FENCE = "has-earlier-fence"
-_USUAL_SCHEDULING = 15.0  # seconds
+_BRIEFLY = 15.0  # seconds
 
 
 @dataclass(frozen=True)
@@ -164,7 +164,7 @@ class Copies(HelperPods):
 
     def has_written_nothing(self, copy: Pass) -> bool:
         """Whether the receiver proves that no pass has changed its volume."""
-        writer = self.systems[copy.receiver].read(copy.writer)
+        writer = self.systems[copy.writer.system].read(copy.writer)
         return is_pending(writer) and bool(value_at(writer.object, IS_FIRST))
 
     def sides_with_pods(self, copy: Pass, kind: str = HELPERS) -> Sequence[str]:
@@ -194,6 +194,8 @@ class Copies(HelperPods):
         if change.after is None:
             for side in copy.sides(change.ref.kind):
                 scope_earlier_fence(self.systems, copy.pod(side), part(token, f"scope-{side}"))
+            if change.ref.kind in (HELPERS, RECEIVER):
+                self._delete_unmounted_store(copy, token)
             if change.ref.kind == HELPERS:
                 self._delete_unused_store(copy, token)
             for n, ref in enumerate(copy.helpers(change.ref.kind)):
@@ -320,6 +322,8 @@ class Copies(HelperPods):
         has_this_program = all(value_at(seen.object, "data") == program_files() for ref, seen in left.items() if ref.kind == "ConfigMap")
         if is_own and can_receive and has_this_program and copy.pod(copy.sender) not in left:
             return
+        if copy.writer in left:
+            self._delete_unmounted_store(copy, token)
         for n, ref in enumerate(left):
             self.delete(ref, part(token, f"replace-{n}"))
         for ref in left:
@@ -336,18 +340,18 @@ class Copies(HelperPods):
         """The sender is the last one, because the pass exists with it."""
         self._start_writer(copy, move, sent, token)
         if "store" in sent and is_pending(self.systems[copy.receiver].read(copy.writer)):
-            if copy.receiver == "target":
-                self._wait_for_node(copy.writer)
+            if copy.receiver == "target":  # the receiver of the app's next volume follows this one to its node
+                self._wait_briefly(lambda: value_at(self.systems["target"].read(copy.writer).object, "spec.nodeName"))
             return
         port = self._open_node_port(copy.service, copy.helper, move, part(token, "service"))
         host = self.wait_for(partial(self._host_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node", copy.writer)
         pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, f"{host}:{port}", token))
         self._start_program(copy, copy.sender, move, pod, token)
 
-    def _wait_for_node(self, writer: Ref) -> None:
-        """The receiver of the app's next volume follows this one to its node."""
-        until = self.clock.monotonic() + _USUAL_SCHEDULING
-        while not value_at(self.systems[writer.system].read(writer).object, "spec.nodeName") and self.clock.monotonic() < until:
+    def _wait_briefly(self, look: Callable[[], object]) -> None:
+        """Waits for something that a pass can do without."""
+        until = self.clock.monotonic() + _BRIEFLY
+        while not look() and self.clock.monotonic() < until:
             self.clock.sleep(PAUSE)
 
     def _open_node_port(self, service: Ref, helper: str, move: str, token: str) -> int:
@@ -369,20 +373,20 @@ class Copies(HelperPods):
             self._start_program(copy, claim.system, move, pod, token)
 
     def _prepare_place(self, copy: Pass, move: str, sent: Fields, token: str) -> KeptPlace:
-        """Collects the facts for `kept_place`. It creates the store if that is wanted, and deletes a useless one that cannot have files."""
+        """Collects the facts for `kept_place`. It creates the store if that is wanted."""
         store = Store(self.kube(copy.writer.system), copy.written_claim, sent["folders_of_app"], sent["store_size"])
         name = store.ref.name
         named = sent["keep_in"]
         unusable = dict(sent["unusable"])
         if named and self._is_gone(replace(store.ref, name=named)):
             unusable[named] = f"namespace {copy.namespace} on K3s has no claim {named}, which `keep-replaced-in` names"
-        if name in unusable:
-            is_new = sent["is_first"] and value_at(store.kube.read(store.ref).object, MADE_BY_FIELD) == move
-            if is_new or not store.has_volume():
-                self._delete_store(store, token)
-        elif why := store.flaw() or (wanted_claim(sent["store"], named, name) == name and self._create_store(store, move, token)):
-            unusable[name] = why
-        return kept_place(sent["store"], named, name, unusable, why_full=sent["why_full"], has_volume=store.has_volume())
+        is_wanted = wanted_claim(sent["store"], named, name) == name and name not in unusable
+        if is_wanted:
+            self._wait_briefly(lambda: not store.kube.read(store.ref).deleting)  # it ends with the writer before this one
+        if why := store.flaw() or (is_wanted and self._create_store(store, move, token)):
+            unusable.setdefault(name, why)
+        may_be_in_use = not sent["is_first"] and store.has_volume()
+        return kept_place(sent["store"], named, name, unusable, why_full=sent["why_full"], may_be_in_use=may_be_in_use)
 
     def _create_store(self, store: Store, move: str, token: str) -> str:
         """Returns why the cluster refuses it, or ""."""
@@ -395,6 +399,16 @@ class Copies(HelperPods):
             return refusal.message
         return ""
 
+    def _delete_unmounted_store(self, copy: Pass, token: str) -> None:
+        """Deletes the store of a writer that is about to be deleted, if no Pod can ever have written to it."""
+        store = Store(self.kube(copy.writer.system), copy.written_claim)
+        pod = store.kube.read(copy.writer).object
+        if not copy_pods.claim_at(pod, STORED_IN):
+            return
+        is_new = value_at(store.kube.read(store.ref).object, MADE_BY_FIELD) == value_at(pod, MADE_BY_FIELD)
+        if (is_new and self.has_written_nothing(copy)) or not store.has_volume():
+            self._delete_store(store, token)
+
     def _delete_unused_store(self, copy: Pass, token: str) -> None:
         """Only a writer that has ended can tell that its store stays empty. A restore has ended with its last line, before its Pod says so."""
         store = Store(self.kube(copy.sides()[0]), copy.written_claim)
@@ -404,7 +418,7 @@ class Copies(HelperPods):
             return
         is_final = copy.name == RESTORE or value_at(pod, "status.phase") == "Succeeded"
         records = self.output(writer, CONTAINER)["records"] if is_final else ()
-        if any(record.get("store_is_empty") for record in records) or not store.has_volume():
+        if any(record.get("store_is_empty") for record in records):
             self._delete_store(store, token)
 
     def _delete_store(self, store: Store, token: str) -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from portkey_migrate.apps.storage.helper_starts import PendingPod
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import Fields
-from portkey_migrate.data.copy.copies import PASS, RESTORE, SYSTEM, Pass, copies_of
+from portkey_migrate.core.model import Fields, kept_files
+from portkey_migrate.data.copy.copies import LAST, PASS, RESTORE, SYSTEM, Pass, copies_of
 from portkey_migrate.data.copy.copy_pods import KEPT_IN, STORED_IN, claim_at
+from portkey_migrate.data.copy.store import store_of
 
 # Seconds in which such a claim has to be provisioned and mounted.
 _WHILE_THE_APP_RUNS = 90.0
@@ -72,3 +73,12 @@ def is_first_writer(copy: Pass, context: Context) -> bool:
             has_kept = earlier.writer.system == "source" or "store" in row.change.sent_only
             return not has_kept or earlier.writer.system != copy.writer.system
     return True
+
+
+def has_done_without_store(forward: Pass, context: Context) -> bool:
+    """Whether K3s has a store for the volume that the latest copy back has not mounted."""
+    back = replace(forward, sender="target", name=LAST)
+    if not context.exists(store_of(back.written_claim)):
+        return False
+    rows = [row for row in context.migration.sent_rows() if row.change is not None and row.change.ref == back.ref and row.result is not None]
+    return bool(rows) and kept_files.STORE not in rows[-1].result.values

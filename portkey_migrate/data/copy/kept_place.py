@@ -8,8 +8,8 @@ The *wanted* claim is the one that `keep-replaced-in` names, or else the store. 
     a rollback has not stopped the app yet (`REQUIRED`)      nowhere: the pass is refused, and the operator chooses
     none of these                                            the app's volume, and the operator is told before the app starts
 
-A store that has a volume and mounts is mounted in each case, because an unfinished copy may have used it. If it has, and the store is missing, the
-program changes nothing (`KEPT_IS_MISSING`).
+A store that the unfinished copy may have used is mounted in each case, if it can be. If the copy has used it and it is missing, the program changes
+nothing (`KEPT_IS_MISSING`).
 """
 
 from __future__ import annotations
@@ -39,12 +39,12 @@ def wanted_claim(need: str, named: str, store: str) -> str:
     return named or (store if need in (REQUIRED, PREFERRED) else "")
 
 
-def kept_place(need: str, named: str, store: str, unusable: Mapping[str, str], *, why_full: str, has_volume: bool) -> KeptPlace:
-    """`unusable`: by claim, why no Pod can have it. `why_full` and `has_volume` are about the store."""
+def kept_place(need: str, named: str, store: str, unusable: Mapping[str, str], *, why_full: str, may_be_in_use: bool = False) -> KeptPlace:
+    """`unusable`: by claim, why no Pod can have it. `why_full` and `may_be_in_use` are about the store."""
     wanted = wanted_claim(need, named, store)
     why = unusable.get(wanted) or (why_full if wanted == store else "")
     if why and need == REQUIRED:
         raise SendRefused(0, NO_STORE, f"the files that the copy replaces get no claim of their own: {why}", limit=1200)
     keep_in = "" if why else wanted
-    has_store = keep_in == store or (has_volume and store not in unusable)
+    has_store = keep_in == store or (may_be_in_use and store not in unusable)
     return KeptPlace(keep_in, store if has_store else "", why)

@@ -10,6 +10,7 @@ from portkey_migrate.apps.storage.helper_starts import pending_pod
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
+from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, kept_files, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
@@ -33,9 +34,9 @@ from portkey_migrate.data.copy.copies import (
     copies_of,
 )
 from portkey_migrate.data.copy.copy_pods import STORED_IN, keeps_in, name_by_hand
-from portkey_migrate.data.copy.kept_claims import ClaimFailures, is_first_writer
+from portkey_migrate.data.copy.kept_claims import ClaimFailures, has_done_without_store, is_first_writer
 from portkey_migrate.data.copy.kept_files import KeptFiles
-from portkey_migrate.data.copy.kept_place import PREFERRED, REQUIRED, WAIVED
+from portkey_migrate.data.copy.kept_place import PREFERRED, REQUIRED, WAIVED, kept_place
 from portkey_migrate.data.copy.store import CLAIM, folders_of_app, size_for, store_of
 from portkey_migrate.data.copy.volume_copy.errors import KEPT_IS_MISSING
 from portkey_migrate.data.copy.volume_copy.tree import WORK
@@ -299,10 +300,15 @@ class CopyVolume(_OfPass):
         return not_yet("; ".join(map(str, pods)), None, "the files to arrive", **{RETRY_AFTER: self._pause(context)}) if pods else None
 
     def _go_on_without(self, why: str, context: Context) -> CheckResult:
-        """The next attempt asks `kept_place` again. The engine prints the message of a block first."""
+        """The next attempt starts another writer. The engine prints the message of a block first."""
+        failures = ClaimFailures.of(self._pass, context)
         named = self.kept_files(context).named_claim
-        has_other_claim = named and named not in ClaimFailures.of(self._pass, context).unusable
-        if has_other_claim or self._need_of_store(context) != PREFERRED:
+        store = store_of(self._pass.written_claim).name
+        try:
+            place = kept_place(self._need_of_store(context), named, store, failures.unusable, why_full=failures.why_full)
+        except SendRefused as refusal:
+            return block(refusal.message, "repair that storage, or add one of the options below", reason=refusal.reason)
+        if not place.why_in_volume or self.overwrites:
             return not_yet(why, None, "the files to arrive", **{SEND_AGAIN: True})
         return block(f"{why}. Warning: old files now stay in the volume, where the app can read them", "", **{SEND_AGAIN: True})
 
@@ -379,6 +385,9 @@ class CopyVolume(_OfPass):
         of_rollback = KeptFiles(context, Ref("source", CLAIM, self.namespace, self.claim), store_size)
         if why := of_rollback.why_exposed():  # an automatic rollback asks nobody
             sentences.append(of_rollback.forecast(why))
+        elif not of_rollback.named_claim and has_done_without_store(self._pass, context):
+            unless = "Unless that mounts, an automatic one takes up to a minute longer, and the app will see its old files."
+            sentences.append(f"Warning: the last rollback did without claim {store_of(of_rollback.claim).name}. {unless}")
         return {FOR_THE_QUESTION: " ".join(sentences)} if sentences else {}
 
     def is_missing(self, context: Context) -> bool:

@@ -103,7 +103,7 @@ class Batches:
         if result.verdict == "block":
             self._repeats[n] += 1
             self.run.say(
-                {"event": "note", "text": f"{self.run.transition.subject}: {applied.row.name}: {result.message.rstrip('.')}. Starting it again"}
+                {"event": "note", "text": f"{self.run.transition.subject}: {applied.row.name}: {result.message.rstrip('.')}. This step starts again"}
             )
             result = result.changed(message="it starts again")
         self._sent_ahead[n] = self.sender.apply(applied.row, item)

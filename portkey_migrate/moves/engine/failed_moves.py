@@ -27,6 +27,13 @@ from portkey_migrate.moves.rollback.rows import place_of_data
 from portkey_migrate.moves.rollback.waivers import KEEP_IN_VOLUME, OVERWRITE, TALOS_IS_OFF, WITHOUT_COPY
 from portkey_migrate.moves.rollback.without_talos import needs_talos
 
+_PRICES = {
+    KEEP_IN_VOLUME: "the app can read old files",
+    OVERWRITE: "keeps no old files",
+    WITHOUT_COPY: "leaves new writes on Talos",
+    TALOS_IS_OFF: "only if it is off",
+}
+
 
 def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -> Refused:
     """For a failure that users have not noticed."""
@@ -67,6 +74,11 @@ def parked(subjects: Subjects, transition: Transition | None, subject: Subject, 
     step = f"{transition.leaves} -> {transition.reaches}" if transition is not None else subject.state
     what, why = f"{subject.id} has stopped in {step}: {error.what}", "; ".join(filter(None, (more, error.why)))
     hints = _ways_on_and_back(subjects, subject)
+    if transition is not None and transition.direction == "back" and subject.kind == "app" and subjects.plan.all_at_once is None:
+        hints = [Hint(f"migrate rollback {arguments(subject.id)}", "tries again")]
+        is_up = not outages.is_down(subjects.journal.transitions(subject.id))
+        if is_up and subjects.method(subject).outage_states and subjects.find(subject.id).serves == "target":
+            safe = "The app was not stopped, and its users stay on Talos."
     return NeedsOperator(what, why=why, safe=safe, hint=hints, failed=error, move=_as_recorded(subjects, subject.id, transition))
 
 
@@ -96,7 +108,7 @@ def waivers_to_offer(subjects: Subjects, back: Transition, context: Context, err
         WITHOUT_COPY: can_go_without,
         TALOS_IS_OFF: needs_talos(row, context),
     }
-    offers = [Hint(f"{command} {option}") for option, is_offered in applies.items() if is_offered]
+    offers = [Hint(f"{command} {option}", _PRICES[option]) for option, is_offered in applies.items() if is_offered]
     return [Hint(command, "tries again"), *offers] if offers else []
 
 

@@ -92,8 +92,9 @@ class Home:
             result = self.verify(step, change)
             if result.values.get(SEND_AGAIN):
                 change = self.attempt(step, key)
+            elif result.verdict == "block":  # the engine ends a step in the same way for both
+                raise SendRefused(0, result.values["reason"], result.message)
             else:
-                assert result.verdict == "not-yet"
                 self.clock.sleep(10)
         return change
 

@@ -170,7 +170,7 @@ def test_unannounced_lack_of_a_claim_stops_a_rollback_only_while_the_app_runs(ho
     before = home.clusters["source"].read(STORE).object
     with pytest.raises(SendRefused, match=why) as refusal:
         home.start(EARLY)
-    assert (refusal.value.reason, home.helpers("source")) == (NO_STORE, [])
+    assert (refusal.value.reason, home.helpers("target")) == (NO_STORE, [])
 
     change = home.start(BACK)
     home.answer("target", **DONE, kept={"folder": ARCHIVE, "files": 2, "bytes": 0})
@@ -190,8 +190,27 @@ def test_receiver_without_a_store_is_replaced(home):
 @pytest.mark.parametrize("waiver", ["keeps_in_volume", "overwrites"])
 def test_copy_with_a_waiver_still_finds_what_is_in_the_store(home, waiver):
     put_store(home.clusters["source"])
+    home.start(EARLY)
+    home.pod("source")["status"]["phase"] = "Failed"
     home.start(replace(EARLY, **{waiver: True}))
     assert options(home) == "--store /store"
+
+
+@pytest.mark.parametrize("waiver", ["keeps_in_volume", "overwrites"])
+def test_copy_with_a_waiver_does_not_wait_for_the_store_of_an_earlier_rollback(home, waiver):
+    put_store(home.clusters["source"])
+    home.start(replace(EARLY, **{waiver: True}))
+    assert options(home) == ""
+
+
+@pytest.mark.parametrize(("values", "warns"), [({}, True), ({"store": STORE.name}, False)])
+def test_move_warns_of_a_store_that_the_last_rollback_did_without(home, values, warns):
+    put_store(home.clusters["source"])
+    rows = [SimpleNamespace(item=to_data(BACK), change=SimpleNamespace(ref=BACK.ref(home.context())), result=ok(**values))]
+    home.migration.sent_rows = lambda: rows
+    change = home.start(TIMED)
+    home.answer(**DONE)
+    assert ("did without claim pm-kept-notes" in home.verify(TIMED, change).values.get(FOR_THE_QUESTION, "")) == warns
 
 
 @pytest.mark.parametrize(("phase", "is_empty", "stays"), [("Succeeded", True, False), ("Succeeded", False, True), ("Running", True, True)])

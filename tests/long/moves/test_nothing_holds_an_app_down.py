@@ -71,7 +71,7 @@ class Owner:
         typed = []
         while (result := self.types(command)).code == 7:
             typed.append(command)
-            printed = re.findall(r"migrate (rollback app notes(?: --[a-z-]+)?)", result.err.rpartition("Next")[2])
+            printed = re.findall(r"migrate (rollback app notes(?: --[a-z-]+)?)", result.err.rpartition("PKM-")[2])
             command = next((line for line in printed if line not in typed), "")
             if (not command or "--without-copy" in command) and not self.operator.apps_down():
                 break
@@ -167,6 +167,7 @@ def test_requested_rollback(owner_after, fault):
         is_needed = fault.way == "pulled" or (fault.name == BACK and (fault.cluster, fault.way) != ("target", "ready"))  # nobody calls a sender
         assert owner.served_by() == ("target" if is_needed else "source")
         assert owner.has_heard_of(fault), owner.said[-3000:]
+        assert "migrate advance" not in owner.operator.results[0].err
         assert owner.longest_downtime() < 60, "what the rollback needs is seen working before the stop"
 
 
@@ -202,6 +203,8 @@ def test_second_rollback_leaves_the_files_of_the_first(owner_after, way):
         assert owner.served_by() == "source"
         assert owner.claims_with_kept_files() == ({"pm-kept-notes", "notes"} if way else {"pm-kept-notes"})
         assert ("$ rollback app notes --keep-in-volume" in owner.said) == bool(way)
+        assert ("was not stopped, and its users stay on Talos" in owner.said) == bool(way)
+        assert WARNING not in owner.operator.results[-1].err, "the option does not wait for that claim again"
 
 
 @each_fault([("target", *STORE[1:])])

@@ -25,6 +25,7 @@ from portkey_migrate.core.text import count, duration, listed
 from portkey_migrate.journal.waits import COUNT
 
 _TITLE, _BAR, _QUOTED = 28, 20, 40  # columns
+_REASON_LINES = 3  # the cause comes last in a warning of Kubernetes
 
 
 @dataclass
@@ -216,7 +217,10 @@ class ShortProgress:
         lines = [line if share is None else f"{line}  {_bar(share, self._width - cell_len(line) - len('  100% '))}"]
         if share is not None or (wait and waited >= FIRST_WAIT):
             reason = f"waiting for {wait['waits_for']}" if wait.get("normal") else wait.get("why")
-            lines.append(f"    {reason or 'no reply yet'}")
+            folded = textwrap.wrap(
+                reason or "no reply yet", max(self._width - 5, 20), max_lines=_REASON_LINES, break_on_hyphens=False, placeholder="..."
+            )
+            lines += [f"    {part}" for part in folded]
         return [*lines, *([f"▌ {subject.name}  down for {words.outage(down + silent, subject.limit)}"] if down is not None else [])]
 
 

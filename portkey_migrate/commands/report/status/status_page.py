@@ -275,6 +275,8 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
         return f"{one.subject} {down}: {serving.describe_writer(moving, past=known.past)}. {then}"
     if moving is not None and parked and outages.is_commit(moving.transition):
         return f"The commit of {one.subject} has stopped and needs you. Its users stay on Talos; `migrate guard` checks that it answers."
+    if moving is not None and parked and moving.transition.direction == "back" and one.serves == "Talos":
+        return f"The rollback of {one.subject} has stopped and needs you. Its users stay on Talos."
     if parked:
         return f"The move of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
     if moving is None and known.last is not None and known.last.by_itself and known.past is not None:

@@ -35,7 +35,7 @@ def test_failed_installation_gets_an_added_disk_and_k3s_comes_back(home, machine
     talos.finds_installer = lambda: True
     talos.start_from_iso()
     home.do("advance")
-    assert f"serial {added.serial}, empty" in home.question_with("gets a new configuration")
+    assert f"Talos will erase {added.symlinks[0]} (" in home.question_with("gets a new configuration")
     assert talos.system_disk is added
 
     home.do("rollback all")

@@ -117,6 +117,7 @@ def test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back(home):
         refusal = home.migrate("advance app podcasts --to protected -y", status=3)
     finally:
         run(*home.source.machine.enter, "iptables", "--wait", "--delete", *rule)
+    assert "copy-back-can-connect" in refusal
     assert "- app/podcasts:copy-back" in refusal
     assert "went down" not in refusal
     assert home.faults() == []

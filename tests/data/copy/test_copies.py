@@ -89,6 +89,7 @@ class Home:
         """Makes the attempts until the sender is asked."""
         change = self.attempt(step, key)
         while self.copies.status_before_sender(Pass.of(change.ref)):
+            assert self.attempts < 50, "the pass is sent again and again"
             result = self.verify(step, change)
             if result.values.get(SEND_AGAIN):
                 change = self.attempt(step, key)

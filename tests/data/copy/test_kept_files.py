@@ -121,6 +121,21 @@ def test_repaired_store_is_mounted_again_for_the_copy_that_has_used_it(home):
     assert options(home) == "--store /store --keep-in /store"
 
 
+def test_store_with_files_of_an_unfinished_copy_is_not_deleted_when_it_no_longer_mounts(home):
+    k3s = home.clusters["source"]
+    put_store(k3s)
+    home.start(EARLY)
+    home.pod("source")["status"]["phase"] = "Failed"
+    with_silent_provisioner(k3s)
+    change = home.attempt(BACK)
+    home.verify(BACK, change)
+    home.clock.sleep(100)
+    assert home.verify(BACK, change).values[SEND_AGAIN]
+    home.attempt(BACK)
+    assert options(home) == ""
+    assert STORE in k3s.objects
+
+
 def test_receiver_that_follows_one_which_has_run_proves_nothing(home):
     k3s = home.clusters["source"]
     with_silent_provisioner(k3s)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import Field, asdict, dataclass, field, fields
 from enum import Enum, auto
 from operator import attrgetter
 from typing import Any, ClassVar, dataclass_transform
@@ -25,10 +25,30 @@ _ATTRIBUTE = re.compile(r"\{(.+?)\}")
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 class _Dataclass:
-    """Makes each class that is derived from it a frozen dataclass."""
+    """Makes each class that is derived from it a frozen dataclass.
+
+    They share the methods below. `dataclass` would compile them again for each of the hundreds of steps, at each start of a command.
+    """
+
+    __dataclass_fields__: ClassVar[dict[str, Field[Any]]]
 
     def __init_subclass__(cls) -> None:
-        dataclass(frozen=True)(cls)
+        dataclass(frozen=True, eq=False, repr=False)(cls)
+
+    def __field_values(self) -> dict[str, Any]:
+        return {one.name: getattr(self, one.name) for one in fields(self)}
+
+    def __eq__(self, other: object) -> bool:
+        if type(other) is not type(self):
+            return NotImplemented
+        return self.__field_values() == other.__field_values()
+
+    def __hash__(self) -> int:
+        return hash(tuple(self.__field_values().values()))
+
+    def __repr__(self) -> str:
+        values = ", ".join(f"{name}={value!r}" for name, value in self.__field_values().items())
+        return f"{type(self).__qualname__}({values})"
 
 
 class OnRollback(Enum):

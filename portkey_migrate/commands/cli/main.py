@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import sys
 from collections.abc import Sequence
+
+#: Most objects of a command are its modules, which stay. With Python's default, the garbage collector visits them again and again.
+OBJECTS_PER_COLLECTION = 50_000
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """The console entry point. Returns the exit status."""
+    if argv is None:  # the process is this command
+        gc.set_threshold(OBJECTS_PER_COLLECTION)
+        atexit.register(gc.freeze)  # or Python frees each class and function, just before the system frees all memory at once
     arguments = list(sys.argv[1:] if argv is None else argv)
     from portkey_migrate.commands.cli import error_handler
 

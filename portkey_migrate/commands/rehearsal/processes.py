@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any, get_args
 
-from portkey_migrate.commands.cli.main import main
+from portkey_migrate.commands.cli.main import OBJECTS_PER_COLLECTION, main
 from portkey_migrate.core import items
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.model import stored_values
@@ -32,7 +32,6 @@ from portkey_migrate.moves import kinds, registry
 
 _CHUNK = 1 << 18
 _POLL_INTERVAL = 0.002  # seconds; Linux and macOS have no common call that waits for a process with a time limit
-_OBJECTS_PER_COLLECTION = 50_000  # most objects of a lab stay, and a command is short
 #: Each command of a rehearsal is a fork. What it would import itself costs a tenth of its time.
 _MODULES = (
     "portkey_migrate.commands.cli.root",
@@ -92,7 +91,7 @@ def _fork(work: Callable[[], int], log: IO[str]) -> int:
     if pid:
         return pid
     gc.freeze()  # a collection would visit the objects of the parent, and so copy all its memory
-    gc.set_threshold(_OBJECTS_PER_COLLECTION)
+    gc.set_threshold(OBJECTS_PER_COLLECTION)
     code = 70
     try:
         code = work()

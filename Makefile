@@ -2,11 +2,14 @@
 #
 # `test-lab` and `e2e` run all their suites, or those that SUITE names: make test-lab SUITE="crash mutation"
 #   SAMPLE=TEXT    runs a part of each suite except volumes and services. The text decides which part.
+#   AREA=NAME      runs only the tests on clusters in these folders of tests/e2e/areas.
+#   RELEASE=1      adds the tests on clusters that run only for a release.
 #   ARGS           has the arguments for rehearsals, migration and crash.
 #   PYTEST_ARGS    has those for the other suites, and for `test`.
 
 LAB_SUITES := moves rehearsals migration crash mutation volumes
 E2E_SUITES := clusters conformance services
+AREAS := $(notdir $(wildcard tests/e2e/areas/*))
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
@@ -44,8 +47,9 @@ test: $(READY) ## Linters and tests; run this before each commit
 test-lab: ## The long suites in the lab: SUITE=moves|rehearsals|migration|crash|mutation|volumes
 	+@$(call run-suites,$(LAB_SUITES))
 
-e2e: ## The suites with real programs: SUITE=clusters|conformance|services (clusters needs root)
-	+@$(call run-suites,$(E2E_SUITES))
+e2e: ## The suites with real programs: SUITE=clusters|conformance|services or AREA=NAME (clusters need root)
+	$(foreach name,$(filter-out $(AREAS),$(AREA)),$(error There is no area "$(name)". AREA takes one or several of: $(AREAS)))
+	+@$(call run-suites,$(if $(AREA),clusters,$(E2E_SUITES)))
 
 # For macOS, mypy reads only the files that call the system, which takes a fraction of the time. It lacks the types from the other files, so
 # it leaves the checks that need them to the run for Linux. volume_copy runs in Pods.
@@ -128,7 +132,7 @@ suite-volumes: $(READY)
 
 # Whole migrations run on two real clusters while users write. This needs root, Go and micromamba.
 suite-clusters: $(READY)
-	@tests/e2e/run $(PYTEST_ARGS)
+	@tests/e2e/run $(addprefix tests/e2e/areas/,$(AREA)) $(PYTEST_ARGS)
 
 # The lab is compared with a real API server. This needs Go and micromamba.
 suite-conformance: servers

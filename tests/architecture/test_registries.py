@@ -78,7 +78,8 @@ def test_check_has_a_case_in_which_it_fails(check_id, repo):
     assert not check.scenario or check.scenario in scenarios.registry()
     if check.real_case:
         file, _, test = check.real_case.partition("::")
-        source = (repo / "tests" / "e2e" / file).read_text()
+        (path,) = (repo / "tests" / "e2e").glob(file if "/" in file else f"areas/*/{file}")
+        source = path.read_text()
         assert f"def {test}(" in source
         assert check_id in source
 

@@ -1,4 +1,4 @@
-"""What follows from the answer of Redis and from the plan. tests/e2e/test_memory.py asks real servers."""
+"""What follows from the answer of Redis and from the plan. tests/e2e/areas/databases/test_memory.py asks real servers."""
 
 from dataclasses import replace
 from types import SimpleNamespace

@@ -1,4 +1,4 @@
-"""Which files outside of persistent volumes stop a move. tests/e2e/test_pod_files.py lists and saves them in real Pods."""
+"""Which files outside of persistent volumes stop a move. tests/e2e/areas/volumes/test_pod_files.py lists and saves them in real Pods."""
 
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -15,9 +15,9 @@ from typing import NamedTuple
 import pytest
 
 from tests.e2e.apps.home import Home
+from tests.e2e.areas.trials.test_real_apps import chosen_apps, do, write_plan
 from tests.e2e.benchmark_downtime import show
 from tests.e2e.judge import announced_downtimes
-from tests.e2e.test_real_apps import chosen_apps, do, write_plan
 
 SHARE = 0.8  # of the downtimes that have to fit
 TOLERANCE = 5.0  # seconds, or half of the announcement if that is more

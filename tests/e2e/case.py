@@ -2,6 +2,7 @@
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 import yaml
@@ -26,7 +27,10 @@ class Case(Operator):
         self.judge = None
         self.excused_outages = []  # the start and end of each outage that the test itself has caused
         self.reports = Reports(self)
+        self.own_namespaces = None  # in a shared home: those of the current test
+        self.cleanups = ExitStack()  # ends before the namespaces are deleted
         self._committed = set()
+        self._apps_as_written = None
         self._restarts = {}  # when each announced restart has ended, by its app and its start
         self._namespaces_before = {cluster: self._namespaces(cluster) for cluster in self.clusters}
 
@@ -34,12 +38,20 @@ class Case(Operator):
     def _namespaces(cluster):
         return {namespace["metadata"]["name"] for namespace in cluster.get("/api/v1/namespaces")["items"]}
 
+    def new_namespaces(self):
+        return self._namespaces(self.source) - self._namespaces_before[self.source]
+
+    def apply(self, *manifests):
+        """Applies files of `cases/` to K3s."""
+        self.source.kubectl("apply", *(f"--filename={CASES / manifest}" for manifest in manifests))
+
     def deploy(self, *manifests, users=None):
         """Applies files of `cases/` to K3s, and starts the users."""
-        self.source.kubectl("apply", *(f"--filename={CASES / manifest}" for manifest in manifests))
+        self.apply(*manifests)
         self.start_users(users)
 
-    def _addresses_of_ingresses(self, namespaces):
+    def addresses_of_ingresses(self, namespaces):
+        """Points their names to K3s, and returns the app of each URL."""
         addresses, names = {}, set()
         for namespace in namespaces:
             for ingress in self.source.get(f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses")["items"]:
@@ -55,31 +67,49 @@ class Case(Operator):
 
         Without it, each path of each Ingress gets a user. The label of the Ingress, or else its namespace, names the app.
         """
-        namespaces = sorted(self._namespaces(self.source) - self._namespaces_before[self.source])
+        namespaces = sorted(self.own_namespaces or self.new_namespaces())
         self.source.wait_for_workloads(*namespaces)
-        addresses = addresses or self._addresses_of_ingresses(namespaces)
+        addresses = addresses or self.addresses_of_ingresses(namespaces)
         self.judge = Judge(addresses)
         self.judge.wait_for_requests()
+
+    def planned_apps(self):
+        return yaml.safe_load((self.folder / "phases" / "apps.yaml").read_text())["apps"]
 
     def init(self, *, trials=False, **settings_of_apps):
         """Writes the plan with `migrate init`, shortens the soak, and confirms the two clusters. Each argument adds keys to the app of its name.
 
-        `trials`: the plan keeps its trials. They take half a minute for each move, and would stop an app that is meant to fail in its downtime.
+        `trials`: the plan keeps its trials. They take time, and would stop an app that is meant to fail in its downtime.
         """
-        self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
-        apps = yaml.safe_load((self.folder / "phases" / "apps.yaml").read_text())["apps"]
+        self._init_and_pin()
         # The limit is high, so that a busy computer does not cause an automatic rollback.
-        self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in apps}})
+        self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in self.planned_apps()}})
         if not trials:
             file = self.folder / "phases" / "apps.yaml"
             file.write_text(file.read_text().replace("\n  trial: run\n", "\n"))
+
+    def init_as_written(self):
+        """Like `init`, but the plan is the one that owners get: with trials, stand-ins, their limit and their soak."""
+        self._init_and_pin()
+        self.keep_apps_as_written()
+
+    def keep_apps_as_written(self):
+        """From now on, it is a fault if the test changes how an app moves."""
+        self._apps_as_written = (self.folder / "phases" / "apps.yaml").read_text()
+
+    def _changes_of_the_plan(self):
+        if self._apps_as_written and self._apps_as_written != (self.folder / "phases" / "apps.yaml").read_text():
+            yield "changed plan: phases/apps.yaml is not what `migrate init` has written"
+
+    def _init_and_pin(self):
+        self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
         settings = self.folder / "phases" / "migration.yaml"
         # The Pods of an operator that an earlier test has removed can still be ending.
         settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))
         self.migrate(f"pin --replace --confirm {PLAN_NAME}")
         if not self.target.has_cilium and self.source.get("/apis/networking.k8s.io/v1/networkpolicies")["items"]:
             # `migrate` cannot know the test double that enforces them.
-            self.accept_losses(" ".join(f"- app/{name}:policies" for name in apps))
+            self.accept_losses(" ".join(f"- app/{name}:policies" for name in self.planned_apps()))
 
     def served_by(self, url):
         """The name of the node that answers, or None."""
@@ -131,11 +161,18 @@ class Case(Operator):
             outages[url] = [Outage(start, end) for start, end in (*restarts, *self.excused_outages)]
             for start, end in downtimes.get(app, ()):
                 outages[url].append(Outage(start, end + lag[url]) if url in lag else Outage(start, end, self.longest_wait))
-        return [*self.judge.faults(outages, self.clusters), *self.reports.faults]
+        return [*self.judge.faults(outages, self.clusters), *self.reports.faults, *self._changes_of_the_plan()]
 
     def stop_users(self):
         if self.judge is not None:
             self.judge.stop()
+
+    def forget_users(self):
+        """The next test of a shared home has its own users, and its own faults."""
+        self.stop_users()
+        self.judge = None
+        self.reports = Reports(self)
+        self.excused_outages = []
 
     def clean_up(self):
         """Gives the clusters back as they were: running, and without the namespaces and volumes of this case."""

@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 
 from portkey_migrate.commands.rehearsal import sampling
-from tests.e2e import selection
+from tests.e2e import durations, selection
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
+from tests.e2e.shared_home import SharedHome, share_of
 from tests.e2e.site import cilium, hardware, policies, roomy_disk, traefik
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.k3s_host import K3sHost
@@ -18,10 +19,17 @@ from tests.e2e.site.network import Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
 
 RUN_ENDS = pytest.StashKey()
+HOME_ENDS = pytest.StashKey()
 
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "stages(*names): the test runs only at these stages of its file's journey")
+    config.addinivalue_line("markers", "home(name, share): set by `in_home` of shared_home.py")
+    config.addinivalue_line("markers", "ends_home: the test runs last in its shared home, and no other can use that afterwards")
+    config.addinivalue_line("markers", "for_releases: the test runs only with RELEASE=1, or if its file is named")
+    # A sample runs beside other suites, and a release repeats more.
+    if sampling.sample_from_environment().is_complete and not selection.IS_RELEASE:
+        config.pluginmanager.register(durations.Recorder())
 
 
 def _is_at_its_stage(item):
@@ -30,9 +38,10 @@ def _is_at_its_stage(item):
 
 
 @pytest.hookimpl(trylast=True)  # pytest sorts the tests by their fixtures first
-def pytest_collection_modifyitems(items):
-    items[:] = filter(_is_at_its_stage, items)
-    items[:] = selection.ordered(selection.sampled(items, sampling.sample_from_environment()))
+def pytest_collection_modifyitems(config, items):
+    named_files = {Path(argument.partition("::")[0]).resolve() for argument in config.args}
+    items[:] = selection.wanted(filter(_is_at_its_stage, items), named_files)
+    items[:] = selection.ordered(selection.sampled(items, sampling.sample_from_environment(), durations.read()))
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.world("subprocess", "sleep", "network"))
@@ -43,6 +52,7 @@ def pytest_collection_modifyitems(items):
 def pytest_runtest_teardown(item, nextitem):
     """Nobody needs clean clusters after the last test."""
     item.session.stash[RUN_ENDS] = nextitem is None
+    item.stash[HOME_ENDS] = nextitem is None or selection.home_of(nextitem) != selection.home_of(item) or item.get_closest_marker("ends_home")
 
 
 @pytest.fixture(scope="session")
@@ -90,7 +100,8 @@ def open_case(tmp_path_factory, installed, site, clusters, request):
     def opened():
         case = Case(tmp_path_factory.mktemp("case"), installed, site, *clusters)
         try:
-            yield case
+            with case.cleanups:
+                yield case
         finally:
             site.registry.reset()
             case.stop_users() if request.session.stash.get(RUN_ENDS, False) else case.clean_up()
@@ -98,10 +109,33 @@ def open_case(tmp_path_factory, installed, site, clusters, request):
     return opened
 
 
+@pytest.fixture(scope="session")
+def shared_home(open_case):
+    return SharedHome(open_case)
+
+
 @pytest.fixture
-def case(open_case):
-    with open_case() as case:
+def case(open_case, shared_home, request):
+    """The test's own home on the shared clusters, or the one that `in_home` names. After a failure, that is built again for the remaining tests."""
+    home = selection.home_of(request.node)
+    if home is None:
+        with open_case() as case:
+            yield case
+        return
+    remaining = request.session.items[request.session.items.index(request.node) :]
+    failures = request.session.testsfailed
+    goes_on = False
+    try:
+        case = shared_home.enter([share_of(item) for item in remaining if selection.home_of(item) == home])
+        environment = dict(case.environment)
         yield case
+        case.forget_users()
+        case.environment = environment
+        case.site.registry.reset()
+        goes_on = request.session.testsfailed == failures and not request.node.stash.get(HOME_ENDS, True)
+    finally:
+        if not goes_on:
+            shared_home.close()
 
 
 @pytest.fixture

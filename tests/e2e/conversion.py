@@ -13,9 +13,9 @@ from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.kinds import NODES
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from portkey_migrate.systems.talos.api import Talos
+from tests.e2e.areas.machines.test_k3s_host import connect
 from tests.e2e.site.talos_root import VERSION
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_k3s_host import connect
 
 FACTS = {"vip": "192.168.1.99", "pods": "10.44.0.0/16", "services": "10.45.0.0/16", "talos": VERSION, "kubernetes": "v1.34.3"}
 PI_HOLE = "192.168.1.53"

@@ -118,7 +118,7 @@ BUILD_FLAGS = {
     "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
     "talos-vm": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
 }
-#: Only the virtual machine needs these, and no sample has it.
+#: Only the virtual machine needs these, and it runs only for a release.
 VM_PROGRAMS = ("talos-init", "talos-installer", "talos-machined")
 #: The module of a program, and those of its files and folders that are installed beside the program, by the names that they get there.
 RELEASES = {
@@ -368,7 +368,7 @@ def install_all() -> None:
         install_app(name)
     install_clients()
     install_gitops()
-    if not os.environ.get("SAMPLE"):
+    if os.environ.get("RELEASE"):
         install_vm()
 
 

@@ -1,90 +1,70 @@
 """Decides which tests on clusters a run has, and in which order."""
 
-#: No sample has these files, because each takes longer than a sample may, or needs the virtual machine or idle processors.
-#: They run before a release.
-FOR_RELEASES = (
-    "test_argocd_home.py",
-    "test_full_machines.py",
-    "test_rebuild.py",
-    "test_starts.py",
-    "test_talos_vm.py",
-    "test_three_machines.py",
-    "test_waiting.py",
-)
-#: A sample has one test of these files, which take a whole home or several apps through a migration.
-LONG = (
-    "test_access.py",
-    "test_all_at_once.py",
-    "test_broken_apps.py",
-    "test_calls.py",
-    "test_data_disks.py",
-    "test_day_before.py",
-    "test_evening_of_a_board.py",
-    "test_evening_trials.py",
-    "test_evening_with_dns.py",
-    "test_flux_home.py",
-    "test_real_apps.py",
-    "test_refresh.py",
-    "test_rolling.py",
-    "test_routes.py",
-    "test_tutorial.py",
-    "test_vault.py",
-)
-#: These tests of other files count as long too, because each takes nine minutes or more.
-LONG_TESTS = (
-    "test_cloudnative_pg_moves_and_comes_back_by_replication",
-    "test_each_refused_app_moves_after_its_remedy",
-    "test_migration_with_a_rollback_fails_no_request_and_admits_no_outsider",
-    "test_rollback_empties_k3s_only_while_talos_has_the_database",
-    "test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step",
-)
-#: The tests of these files start no cluster, and most take seconds.
-SHORT = (
-    "test_boards.py",
-    "test_database_scripts.py",
-    "test_dhcp_server.py",
-    "test_failed_installation.py",
-    "test_first_guide.py",
-    "test_host_settings.py",
-    "test_k3s_host.py",
-    "test_reachability.py",
-    "test_talos_configuration.py",
-    "test_talos_installation.py",
-)
+import math
+import os
+from collections import defaultdict
+
+from portkey_migrate.commands.rehearsal.sampling import Sample
+from tests.e2e.durations import key_of
+
+#: A run for a release also has the tests with the mark `for_releases`, and each repetition.
+IS_RELEASE = bool(os.environ.get("RELEASE"))
+#: In seconds.
+SHORT_BELOW = 30
+LONG_FROM = 200
 SAMPLE_SIZES = {"long": 1, "usual": 2, "short": 12}
 #: Each sample starts Cilium, and so has this test.
 CONFINEMENT = "test_cilium_replaces_kube_proxy_and_leaves_the_computer_as_it_was"
 
 
-def _length(item):
-    if item.path.name in FOR_RELEASES:
-        return "too long"
-    if item.path.name in LONG or item.name in LONG_TESTS:
-        return "long"
-    if item.path.name in SHORT or "site" not in item.fixturenames:
-        return "short"
-    return "usual"
+def repetitions(all_of_them, usual_count):
+    """What a test repeats: everything for a release, and otherwise a part that changes with the sample of CI."""
+    seed = "" if IS_RELEASE else os.environ.get("SAMPLE") or "usual"
+    return Sample(seed).choose(all_of_them, usual_count, "repetitions")
+
+
+def home_of(item):
+    """The area and the name of the home that a test shares, or None."""
+    mark = item.get_closest_marker("home")
+    return mark and (item.path.parent.name, mark.args[0])
+
+
+def wanted(items, named_files):
+    """A test for releases also runs if the command names its file."""
+    return [item for item in items if IS_RELEASE or item.path in named_files or not item.get_closest_marker("for_releases")]
 
 
 def _unit(item):
     """The tests of a journey share one migration, so a sample takes all of them or none."""
-    return item.path.name if "journey" in item.fixturenames else item.nodeid
+    return item.path.name if "journey" in item.fixturenames else key_of(item)
 
 
-def sampled(items, sample):
-    if sample.is_complete:
-        return items
+def _length(unit, durations):
+    """A test without a record counts as long. One on the shared clusters is never short, because it may have found its home ready."""
+    seconds = sum(durations.get(key_of(item), math.inf) for item in unit)
+    if seconds >= LONG_FROM:
+        return "long"
+    return "short" if seconds < SHORT_BELOW and "clusters" not in unit[0].fixturenames else "usual"
+
+
+def sampled(items, sample, durations):
+    units = defaultdict(list)
+    for item in items:
+        units[_unit(item)].append(item)
     chosen = set()
     for length, count in SAMPLE_SIZES.items():
-        units = sorted({_unit(item) for item in items if _length(item) == length})
-        chosen.update(sample.choose(units, count, length))
+        names = sorted(name for name, unit in units.items() if _length(unit, durations) == length)
+        chosen.update(sample.choose(names, count, length))
     return [item for item in items if _unit(item) in chosen or item.name == CONFINEMENT]
 
 
 def ordered(items):
-    """The shared clusters use the processors from their start to the end of the run, so the files that do without them come first.
+    """The shared clusters use the processors from their start to the end of the run, so the tests that do without them come first.
 
-    Within both parts the long files come first, so that several networks end at about the same time.
+    The tests of a home follow each other, and the one that ends it is their last.
     """
-    on_shared_clusters = {item.path for item in items if "clusters" in item.fixturenames}
-    return sorted(items, key=lambda item: (item.path in on_shared_clusters, item.path.name not in (*FOR_RELEASES, *LONG)))
+
+    def place(item):
+        return "clusters" in item.fixturenames, home_of(item) or (), bool(item.get_closest_marker("ends_home"))
+
+    return sorted(items, key=place)

@@ -1,4 +1,4 @@
-"""The page that rebuilds Talos. tests/e2e/test_rebuild.py follows it on real clusters."""
+"""The page that rebuilds Talos. tests/e2e/areas/gitops/test_rebuild.py follows it on real clusters."""
 
 import re
 import shlex

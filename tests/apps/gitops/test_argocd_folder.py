@@ -1,4 +1,4 @@
-"""Talos' own folder for Argo CD. tests/e2e/test_argocd_home.py gives such a folder to the real Argo CD."""
+"""Talos' own folder for Argo CD. tests/e2e/areas/gitops/test_argocd_home.py gives such a folder to the real Argo CD."""
 
 import json
 

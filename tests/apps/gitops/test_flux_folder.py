@@ -1,4 +1,4 @@
-"""Talos' own folder for Flux. tests/e2e/test_git.py gives such a folder to the real controller."""
+"""Talos' own folder for Flux. tests/e2e/areas/gitops/test_git.py gives such a folder to the real controller."""
 
 import pytest
 import yaml

@@ -1,4 +1,4 @@
-"""The platform in Talos' folder, for both engines. tests/e2e/test_rebuild.py gives such folders to the real ones."""
+"""The platform in Talos' folder, for both engines. tests/e2e/areas/gitops/test_rebuild.py gives such folders to the real ones."""
 
 import json
 

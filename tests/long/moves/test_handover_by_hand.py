@@ -53,7 +53,7 @@ def _move_to(lab_folder: Path, to: str) -> None:
 
 
 def _commands(runbook: str) -> list[list[str]]:
-    """The commands of the steps, from top to bottom. Their script needs the real kubectl, and runs in tests/e2e/test_runbook.py."""
+    """The commands of the steps, from top to bottom. Their script needs the real kubectl, and runs in tests/e2e/areas/rollbacks/test_runbook.py."""
     lines = [line for block in re.findall(r"   ```\n(.*?)```", runbook, re.DOTALL) for line in block.splitlines() if line.strip()]
     lines = [line.removesuffix(" &&") for line in lines if not line.startswith("   sh rollback-")]
     return [shlex.split(command) for line in lines for command in line.split(" && ")]

@@ -1,4 +1,4 @@
-"""Rollbacks after Talos has pulled a newer build of a tag. The lab's nodes remember no tags, so tests/e2e/test_registry.py has the restarts."""
+"""Rollbacks after Talos has pulled a newer build of a tag. The lab's nodes remember no tags, so test_registry.py has the restarts."""
 
 import shutil
 

@@ -13,7 +13,7 @@ OWN_PATH = re.compile(rf"(?<!\w)(/tmp|{re.escape(str(screens.REPOSITORY))})/")
 
 
 def commands_of(page):
-    """Each line of a block for the shell, and each line of a screen that has a prompt. tests/e2e/test_first_guide.py tests the installation."""
+    """Each line of a block for the shell, and each line of a screen that has a prompt. test_first_guide.py tests the installation."""
     for language, block in re.findall(r"```(sh|console)\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL):
         lines = block.strip().splitlines() if language == "sh" else re.findall(r"^ *\$ (.*)", block, re.MULTILINE)
         yield from (line.partition(" #")[0].strip() for line in lines if not line.startswith("pipx install"))

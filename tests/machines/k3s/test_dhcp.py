@@ -1,4 +1,4 @@
-"""A DHCP server on K3s. `tests/e2e/test_dhcp_server.py` finds a real one on its machine."""
+"""A DHCP server on K3s. `tests/e2e/areas/machines/test_dhcp_server.py` finds a real one on its machine."""
 
 from dataclasses import replace
 from types import SimpleNamespace

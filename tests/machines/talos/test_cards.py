@@ -1,4 +1,4 @@
-"""The overlays of boards, the image for a card, and names with dots. `tests/e2e/test_boards.py` compares a card on real Talos."""
+"""The overlays of boards, the image for a card, and names with dots. `tests/e2e/areas/machines/test_boards.py` compares a card on real Talos."""
 
 from dataclasses import replace
 from unittest.mock import Mock

@@ -1,4 +1,4 @@
-"""What counts as the mount of a disk with data. tests/e2e/test_talos_vm.py asks a real Talos."""
+"""What counts as the mount of a disk with data. tests/e2e/areas/machines/test_talos_vm.py asks a real Talos."""
 
 import json
 

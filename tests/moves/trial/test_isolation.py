@@ -1,4 +1,4 @@
-"""No code of a tried app runs without the policy. tests/e2e/test_trials.py shows that on Cilium, but in no sample."""
+"""No code of a tried app runs without the policy. tests/e2e/areas/trials/test_trials.py shows that on Cilium, but in no sample."""
 
 from dataclasses import replace
 

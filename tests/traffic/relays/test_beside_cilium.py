@@ -1,4 +1,4 @@
-"""What a cluster gets only if it has Cilium. `tests/e2e/test_waiting.py` shows why."""
+"""What a cluster gets only if it has Cilium. `tests/e2e/areas/traffic/test_waiting.py` shows why."""
 
 import base64
 from dataclasses import replace

@@ -8,6 +8,7 @@ from contextlib import ExitStack
 import pytest
 
 from tests.e2e.apps.home import Home as RealApps
+from tests.e2e.areas.trials.test_broken_apps import shift_schema_version
 from tests.e2e.home import Home
 from tests.e2e.judge.users import ask
 from tests.e2e.site import hardware
@@ -15,7 +16,6 @@ from tests.e2e.site.cluster import K3S
 from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.policies import Enforcer
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_broken_apps import shift_schema_version
 
 REST_SERVER = f"{COMPUTER}:8000"
 

@@ -108,7 +108,7 @@ class MariaDB(Client):
 def home(open_case):
     """The tests below share it, so none of them may use `case`."""
     with open_case() as case:
-        case.source.kubectl("apply", f"--filename={Path(__file__).parent / 'cases' / 'records.yaml'}")
+        case.apply("records.yaml")
         case.source.wait_for_workloads("records")
         case.init()
         yield case

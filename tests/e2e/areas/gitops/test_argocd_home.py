@@ -14,6 +14,8 @@ from tests.e2e.site import argocd
 from tests.e2e.site.waiting import wait_for
 from tests.support.lab_operator import encodings
 
+pytestmark = pytest.mark.for_releases
+
 BLOCKED = 3
 INLINE_VALUE = "canary-of-helm-values"
 TOLERATES_A_PAUSE = """

@@ -9,15 +9,17 @@ import pytest
 import yaml
 
 from tests.e2e import programs
+from tests.e2e.areas.gitops.test_argocd_home import INLINE_VALUE, TOLERATES_A_PAUSE, change_in_git
+from tests.e2e.areas.gitops.test_flux_home import secret_on_talos
 from tests.e2e.argocd_home import ArgoCdHome
 from tests.e2e.flux_home import FluxHome
 from tests.e2e.judge.users import ask
 from tests.e2e.site import argocd, charts
 from tests.e2e.site.waiting import wait_for
 from tests.e2e.talos_page import follow
-from tests.e2e.test_argocd_home import INLINE_VALUE, TOLERATES_A_PAUSE, change_in_git
-from tests.e2e.test_flux_home import secret_on_talos
 from tests.support.lab_operator import encodings
+
+pytestmark = pytest.mark.for_releases
 
 ENFORCE = "pod-security.kubernetes.io/enforce"
 IMAGE = "image: registry.example/blog:1"

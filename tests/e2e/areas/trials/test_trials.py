@@ -9,13 +9,13 @@ from http.server import BaseHTTPRequestHandler
 
 import pytest
 
+from tests.e2e.areas.volumes.test_copies import MIB, SmallDisk
 from tests.e2e.case import CASES
 from tests.e2e.judge import announced_downtimes
 from tests.e2e.judge.users import ask
 from tests.e2e.shared_home import NOT_CALLED, start_users_of
 from tests.e2e.site import cilium
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_copies import MIB, SmallDisk
 
 with_policies = pytest.mark.skipif(cilium.NETWORK == "kube-proxy", reason="nothing enforces NetworkPolicies")
 

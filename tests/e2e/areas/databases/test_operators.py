@@ -5,12 +5,12 @@ import threading
 import pytest
 import yaml
 
+from tests.e2e.areas.gitops.test_claims_in_git import policies
+from tests.e2e.areas.gitops.test_flux import is_applied
 from tests.e2e.case import CASES
 from tests.e2e.site.cloudnative_pg import cloudnative_pg
 from tests.e2e.site.flux import Flux
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_claims_in_git import policies
-from tests.e2e.test_flux import is_applied
 
 ORDERS = "http://orders.home.arpa/"
 CLUSTER = "/apis/postgresql.cnpg.io/v1/namespaces/orders/clusters/orders-db"

@@ -16,6 +16,8 @@ from tests.e2e.judge.outsiders import Outsider
 from tests.e2e.judge.users import Answer, User, ask
 from tests.e2e.site.waiting import Repeated
 
+pytestmark = pytest.mark.for_releases
+
 RATE = 10
 PATIENCE = 120  # seconds, of users. It is above the default `connection-wait`, so that a request fails only where the wait of the product ends
 POSTGRES = 30432

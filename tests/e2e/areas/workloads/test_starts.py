@@ -8,6 +8,8 @@ from portkey_migrate.core.cluster.names import MARK
 from tests.e2e.case import CASES
 from tests.e2e.site.waiting import Repeated, wait_for
 
+pytestmark = pytest.mark.for_releases
+
 KEDA = f"--filename={CASES / 'keda-definition.yaml'}"
 
 

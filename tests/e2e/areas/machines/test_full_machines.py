@@ -5,10 +5,12 @@ from contextlib import ExitStack
 import pytest
 import yaml
 
+from tests.e2e.areas.machines.test_three_machines import BLOCKED, close_phase, members
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
 from tests.e2e.site import hardware
-from tests.e2e.test_three_machines import BLOCKED, close_phase, members
+
+pytestmark = pytest.mark.for_releases
 
 ADDRESSES = {"barn": "192.168.1.41", "garage": "192.168.1.42", "hall": "192.168.1.43"}
 LABELS = {"home.example/gpu": "true", "node-role.kubernetes.io/worker": "true"}  # no kubelet may set the second one

@@ -9,9 +9,9 @@ from itertools import count
 
 import pytest
 
+from tests.e2e.areas.volumes.test_pod_files import BLOCKED, refusal, result_of
 from tests.e2e.case import CASES
 from tests.e2e.site.waiting import Repeated, wait_for
-from tests.e2e.test_pod_files import BLOCKED, refusal, result_of
 
 JOBS = 30381
 BASKET = 30382

@@ -2,11 +2,11 @@
 
 import pytest
 
+from tests.e2e.areas.rollbacks.test_vaultwarden import BACKUP, backups, snapshots
+from tests.e2e.areas.workloads.test_registry import build_after_a_restart, builds_of_notes
 from tests.e2e.case import CASES
 from tests.e2e.site.flux import API, Flux
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_registry import build_after_a_restart, builds_of_notes
-from tests.e2e.test_vaultwarden import BACKUP, backups, snapshots
 
 __all__ = ["backups"]
 URL = "http://notes.home.arpa/"

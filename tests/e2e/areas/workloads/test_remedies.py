@@ -10,10 +10,10 @@ import textwrap
 import pytest
 import yaml
 
+from tests.e2e.areas.volumes.test_copies import processes
+from tests.e2e.areas.workloads.test_ordinary_apps import change_pods
 from tests.e2e.judge.users import ask
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_copies import processes
-from tests.e2e.test_ordinary_apps import change_pods
 
 SYSCTLS = ["net.ipv4.conf.all.src_valid_mark", "net.ipv4.ip_forward"]
 UNCONFINED = {"seccompProfile": {"type": "Unconfined"}}

@@ -10,12 +10,12 @@ import pytest
 import yaml
 
 from tests.e2e import programs
+from tests.e2e.areas.gitops.test_flux import is_applied
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import ask
 from tests.e2e.site.flux import Flux
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_flux import is_applied
 
 ZONE = "Europe/Berlin"
 OFFSETS = "+0100 +0200"

@@ -1,6 +1,6 @@
 """Ten real apps go from `migrate init` to `migrate finish`, each with a trial and a rollback, while their own clients write.
 
-APPS=ntfy,wordpress tests/e2e/run tests/e2e/test_real_apps.py -s        # only these, and the apps that they call
+APPS=ntfy,wordpress tests/e2e/run tests/e2e/areas/trials/test_real_apps.py -s        # only these, and the apps that they call
 """
 
 import os

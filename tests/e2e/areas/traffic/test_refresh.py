@@ -4,9 +4,9 @@ import time
 
 import pytest
 
+from tests.e2e.areas.traffic.test_calls import Calls, call, expect, objects_of_migrate
 from tests.e2e.case import CASES
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_calls import Calls, call, expect, objects_of_migrate
 
 DRAIN = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=10m")
 WAIT_OF_A_RELAY = 15  # seconds, as in docs/reference/traffic.md#refresh-the-relays

@@ -1,6 +1,6 @@
 """The screen of the README is a move of the real ntfy, with the plan that users get.
 
-PKM_UPDATE_GOLDEN=1 tests/e2e/run tests/e2e/test_readme.py        # records it again
+PKM_UPDATE_GOLDEN=1 tests/e2e/run tests/e2e/areas/trials/test_readme.py        # records it again
 """
 
 import os

@@ -9,9 +9,9 @@ from portkey_migrate.machines.talos.installation import network_fits_talos
 from portkey_migrate.moves.kinds import NODES
 from portkey_migrate.systems.local.real import RealClock, RealRun
 from tests.e2e import programs
+from tests.e2e.areas.machines.test_k3s_host import connect
 from tests.e2e.conversion import K3s
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_k3s_host import connect
 from tests.support.journals import EMPTY_PLAN
 
 

@@ -9,11 +9,11 @@ import pytest
 
 from portkey_migrate.apps.storage.helper_pods import COPY_PORT
 from tests.data.volume_copy.volumes import unpacked
+from tests.e2e.areas.volumes.test_helper_pods import delete_kept_files
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.shared_home import NOT_CALLED, apply_renamed, start_users_of
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_helper_pods import delete_kept_files
 
 TYPED = f"--confirm {PLAN_NAME}"
 STORE = "pm-kept-fetcher"
@@ -46,7 +46,7 @@ def seen_by_app(cluster):
 
 
 def fetched_as_in_the_manual(case, folder):
-    manual = (Path(__file__).parents[2] / "docs/trouble/rollback.md").read_text()
+    manual = (Path(__file__).parents[4] / "docs/trouble/rollback.md").read_text()
     script = "".join(re.findall(r"(?s)```sh\n(.*?)```", manual.partition("\n## Kept files")[2])[:2])
     script = re.sub("NAMESPACE|CLAIM", "fetcher", script).replace("--context K3S", f"--kubeconfig {case.source.kubeconfig}")
     subprocess.run(["sh", "-ec", script], cwd=folder, env=case.environment, check=True)

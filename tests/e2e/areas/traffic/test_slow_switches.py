@@ -11,11 +11,11 @@ from functools import partial
 import pytest
 import yaml
 
+from tests.e2e.areas.traffic.test_waiting import PATIENCE, Reader
 from tests.e2e.callers import CALLER, call
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import User, ask
 from tests.e2e.site.waiting import Repeated, wait_for
-from tests.e2e.test_waiting import PATIENCE, Reader
 
 FROZEN = 8  # seconds
 #: The agent is frozen after each of these steps and their undos, and so also before the switch that comes next.

@@ -10,7 +10,7 @@ from portkey_migrate.machines.talos.disks import _used_bytes
 from portkey_migrate.moves import registry
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.local.real import RealClock, RealRun
-from tests.e2e.test_k3s_host import connect, name_of
+from tests.e2e.areas.machines.test_k3s_host import connect, name_of
 
 REGISTRIES = """\
 # of the house

@@ -22,6 +22,8 @@ from tests.e2e.vm.drives import OWNER, Drive
 from tests.e2e.vm.machine import PATIENCE, VirtualMachine
 from tests.e2e.vm.router import Router
 
+pytestmark = pytest.mark.for_releases
+
 #: It has the size and the model of the K3s disk, and no WWID.
 EMPTY_DISK = hardware.Disk("sdb", "S200")
 STORAGE_ADDRESS = "10.10.0.30/24"

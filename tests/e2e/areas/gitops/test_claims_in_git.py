@@ -7,13 +7,13 @@ import pytest
 import yaml
 
 from tests.e2e import programs
+from tests.e2e.areas.rollbacks.test_vaultwarden import BACKUP, backups, snapshots
 from tests.e2e.case import CASES
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.site import volsync
 from tests.e2e.site.flux import API, Flux, is_ready
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
-from tests.e2e.test_vaultwarden import BACKUP, backups, snapshots
 
 __all__ = ["backups"]
 CLAIMS, VOLUMES = "/api/v1/namespaces/notes/persistentvolumeclaims", "/api/v1/persistentvolumes"

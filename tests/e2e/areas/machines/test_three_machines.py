@@ -15,6 +15,8 @@ from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.proxmox import TOKEN, Proxmox
 from tests.e2e.site.waiting import Repeated, wait_for
 
+pytestmark = pytest.mark.for_releases
+
 BARN = "barn.home.arpa"
 BOARDS = {BARN: "Raspberry Pi 4 Model B Rev 1.4", "garage": "Raspberry Pi 5 Model B Rev 1.0"}
 ADDRESSES = {BARN: "192.168.1.41", "garage": "192.168.1.42", "hall": "192.168.1.43"}

@@ -1,22 +1,29 @@
 """The network, the two clusters and the installed wheel, which all tests of a run share."""
 
+import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import yaml
 
 from portkey_migrate.commands.rehearsal import sampling
-from tests.e2e import durations, selection
+from portkey_migrate.systems.kube.http_client import HttpClient
+from portkey_migrate.systems.local.real import RealTransport
+from tests.e2e import durations, programs, selection
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
 from tests.e2e.shared_home import SharedHome, share_of
 from tests.e2e.site import cilium, hardware, policies, roomy_disk, traefik
+from tests.e2e.site.api_server import ApiServer
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.k3s_host import K3sHost
 from tests.e2e.site.network import Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
+from tests.homes.conftest import CASES
+from tests.support.loaded_home import LoadedHome
 
 RUN_ENDS = pytest.StashKey()
 HOME_ENDS = pytest.StashKey()
@@ -136,6 +143,30 @@ def case(open_case, shared_home, request):
     finally:
         if not goes_on:
             shared_home.close()
+
+
+@pytest.fixture
+def served_home(site, tmp_path, monkeypatch):
+    """Puts cases of tests/homes on real API servers, and returns the home and the server of its K3s. The names of its machines have dots."""
+    servers = {}
+    real_call = HttpClient.call
+
+    def start(*cases, talos=()):
+        text = "\n---\n".join((CASES / f"{case}.yaml").read_text() for case in cases)
+        home = LoadedHome(tmp_path, monkeypatch, yaml.safe_load_all(text.replace("porch", "porch.lan").replace("cellar", "cellar.lan")), talos)
+        for loaded, distribution, address in ((home.k3s, K3S, "192.168.1.61"), (home.talos, TALOS, "192.168.1.62")):
+            if loaded:
+                servers[loaded.name] = ApiServer(site.add_machine(f"api-{loaded.name}", address), distribution)
+                servers[loaded.name].start_with(loaded)
+        home.network.connect = RealTransport().connect
+        monkeypatch.setattr(HttpClient, "call", real_call)
+        monkeypatch.setenv("KUBECONFIG", ":".join(server.named(name) for name, server in servers.items()))
+        monkeypatch.setenv("PATH", str(programs.find("kubectl").parent), prepend=os.pathsep)
+        return home, servers["k3s"]
+
+    yield start
+    for server in servers.values():
+        server.remove()
 
 
 @pytest.fixture

@@ -1,75 +1,13 @@
 """The remedies for homes of tests/homes, followed with kubectl on real API servers. No controller runs, and ssh and the registry are test doubles."""
 
 import json
-import os
 import subprocess
 
 import pytest
 import yaml
 
-from portkey_migrate.systems.kube.http_client import HttpClient
-from portkey_migrate.systems.local.real import RealTransport
-from tests.e2e import programs
-from tests.e2e.site.cluster import K3S, SERVERS, TALOS, Cluster
-from tests.e2e.site.waiting import wait_for
-from tests.homes.conftest import CASES
 from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of
-from tests.support.loaded_home import LoadedHome, fresh_talos
-from tests.support.uploaded_cluster import upload
-
-
-class ApiServer(Cluster):
-    def start_with(self, loaded):
-        """Gets the objects of a `LoadedCluster`, each with its status."""
-        self._start_datastore()
-        self._start_api_server()
-        wait_for("the API server", lambda: self.request("GET", "/readyz").ok)
-        upload(loaded, self._call, lambda path: wait_for(path, lambda: self.request("GET", path).ok))
-
-    def _call(self, method, path, body):
-        reply = self.request(method, path, body)
-        assert reply.ok, reply.text
-        return reply.json()
-
-    def merge(self, key, change, *options):
-        kind, namespace, name = key
-        self.kubectl("patch", kind, name, f"--namespace={namespace}", "--type=merge", f"--patch={json.dumps(change)}", *options)
-
-    def named(self, context):
-        """A kubeconfig whose context has this name."""
-        content = yaml.safe_load(self.kubeconfig.read_text())
-        content["current-context"] = content["clusters"][0]["name"] = content["users"][0]["name"] = context
-        content["contexts"] = [{"name": context, "context": {"cluster": context, "user": context}}]
-        file = self.folder / context
-        file.write_text(json.dumps(content))
-        file.chmod(0o600)
-        return str(file)
-
-
-@pytest.fixture
-def served_home(site, tmp_path, monkeypatch):
-    """Returns a home and the server of its K3s. The names of its machines have dots."""
-    servers = {}
-    real_call = HttpClient.call
-
-    def start(*cases, talos=()):
-        text = "\n---\n".join((CASES / f"{case}.yaml").read_text() for case in cases)
-        home = LoadedHome(tmp_path, monkeypatch, yaml.safe_load_all(text.replace("porch", "porch.lan").replace("cellar", "cellar.lan")), talos)
-        for loaded, distribution, address in ((home.k3s, K3S, "192.168.1.61"), (home.talos, TALOS, "192.168.1.62")):
-            if loaded:
-                servers[loaded.name] = ApiServer(site.add_machine(f"api-{loaded.name}", address), distribution)
-                servers[loaded.name].start_with(loaded)
-        home.network.connect = RealTransport().connect
-        monkeypatch.setattr(HttpClient, "call", real_call)
-        monkeypatch.setenv("KUBECONFIG", ":".join(server.named(name) for name, server in servers.items()))
-        monkeypatch.setenv("PATH", str(programs.find("kubectl").parent), prepend=os.pathsep)
-        return home, servers["k3s"]
-
-    yield start
-    for server in servers.values():
-        for name in reversed(SERVERS):
-            server.machine.stop(name)
-        server.machine.remove()
+from tests.support.loaded_home import fresh_talos
 
 
 @pytest.mark.parametrize("talos", [(), fresh_talos()], ids=["converted", "fresh"])

@@ -81,16 +81,18 @@ class Case(Operator):
 
         `trials`: the plan keeps its trials. They take time, and would stop an app that is meant to fail in its downtime.
         """
-        self._init_and_pin()
+        self._run_init()
         # The limit is high, so that a busy computer does not cause an automatic rollback.
         self.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m", **settings_of_apps.get(name, {})} for name in self.planned_apps()}})
         if not trials:
             file = self.folder / "phases" / "apps.yaml"
             file.write_text(file.read_text().replace("\n  trial: run\n", "\n"))
+        self._pin()
 
     def init_as_written(self):
         """Like `init`, but the plan is the one that owners get: with trials, stand-ins, their limit and their soak."""
-        self._init_and_pin()
+        self._run_init()
+        self._pin()
         self.keep_apps_as_written()
 
     def keep_apps_as_written(self):
@@ -101,11 +103,14 @@ class Case(Operator):
         if self._apps_as_written and self._apps_as_written != (self.folder / "phases" / "apps.yaml").read_text():
             yield "changed plan: phases/apps.yaml is not what `migrate init` has written"
 
-    def _init_and_pin(self):
+    def _run_init(self):
         self.migrate(f"init --source-context {self.source.machine.name} --target-context {self.target.machine.name}")
         settings = self.folder / "phases" / "migration.yaml"
         # The Pods of an operator that an earlier test has removed can still be ending.
         settings.write_text(settings.read_text().replace("{ decide: [carry, leave] }", "leave"))
+
+    def _pin(self):
+        """`migrate pin` refuses a plan with an open decision."""
         self.migrate(f"pin --replace --confirm {PLAN_NAME}")
         if not self.target.has_cilium and self.source.get("/apis/networking.k8s.io/v1/networkpolicies")["items"]:
             # `migrate` cannot know the test double that enforces them.

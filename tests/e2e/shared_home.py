@@ -2,10 +2,12 @@
 
 from contextlib import ExitStack
 from dataclasses import dataclass, field
+from functools import reduce
 
 import pytest
 
 from tests.e2e.case import CASES
+from tests.e2e.operating import merged
 
 
 @dataclass(frozen=True)
@@ -27,6 +29,8 @@ class Share:
     parts: tuple
     #: Keys for the plan, by app.
     settings: dict = field(default_factory=dict)
+    #: Like `settings`, for the keys that `init` leaves to decide. The plan has them from the start, because it is invalid without them.
+    decisions: dict = field(default_factory=dict)
     #: Whether the apps keep their trials.
     trials: bool = False
     #: True: each path of the Ingresses gets a user. False: the test starts its users. Or the app of each URL.
@@ -77,7 +81,7 @@ class SharedHome:
                     self._apply(part)
         case.source.wait_for_workloads(*case.new_namespaces())
         case.addresses_of_ingresses(case.new_namespaces())
-        case.init()
+        case.init(**reduce(merged, (share.decisions for share in shares)))
         # An app gets no stand-in before its test, which then finds nothing of it on Talos.
         case.edit("apps.yaml", {"apps": {name: {"called": False} for name in case.planned_apps()}})
 

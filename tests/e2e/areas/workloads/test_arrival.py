@@ -10,6 +10,7 @@ import requests
 
 from tests.e2e import programs
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
 
@@ -63,8 +64,10 @@ def running_pod(cluster, app):
     return pod
 
 
-@pytest.fixture
-def deployed(case):
+def deploy(case):
+    for cluster in case.clusters:
+        case.cleanups.callback(label_node, cluster, None)
+        case.cleanups.callback(cluster.kubectl, "delete", "--ignore-not-found", *OUTSIDE_OF_NAMESPACES)
     source = case.source
     label_node(source, "fast")
     source.kubectl("apply", f"--filename={CASES / 'digest.yaml'}")
@@ -72,13 +75,7 @@ def deployed(case):
     source.patch(ACCOUNT, {"imagePullSecrets": [{"name": "registry-login"}]})
     source.kubectl("scale", "--namespace=digest", "deployment/digest", "--replicas=1")
     helm_upgrade(source, "one")
-    case.start_users()
     wait_for("the end of the Job", lambda: source.get("/apis/batch/v1/namespaces/budget/jobs/schema")["status"].get("succeeded"))
-    case.init()
-    yield case
-    for cluster in case.clusters:
-        label_node(cluster, None)
-        cluster.kubectl("delete", "--ignore-not-found", *OUTSIDE_OF_NAMESPACES)
 
 
 def find_obstacles_before_the_preparation(case):
@@ -116,8 +113,10 @@ def find_obstacles_before_the_downtime(case):
     target.kubectl("create", "priorityclass", "keep-running", f"--value={priority_class['value']}")
 
 
-def test_apps_arrive_as_they_ran(deployed):
-    case, (source, target) = deployed, deployed.clusters
+@in_home("images", deploy)
+@pytest.mark.ends_home
+def test_apps_arrive_as_they_ran(case):
+    source, target = case.clusters
     image = running_pod(source, "budget")["status"]["containerStatuses"][0]["imageID"]
     find_obstacles_before_the_preparation(case)
     for app in APPS:

@@ -9,27 +9,12 @@ from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 
-import pytest
-
 from tests.e2e import programs
 from tests.e2e.case import CASES
 from tests.e2e.judge import announced_downtimes
-from tests.e2e.shared_home import NOT_CALLED, start_users_of
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.waiting import wait_for
-
-#: By the app that a test moves. The app links comes from a chart.
-MANIFESTS = {
-    "films": "device-resource.yaml",
-    "pair": "pair.yaml",
-    "meter": "image-imported-by-hand.yaml",
-    "tickets": "init-waits-for-job.yaml",
-    "bot": "one-poller-only.yaml",
-    "books": "middleware-chain-elsewhere.yaml",
-    "hearth": "trusted-proxy-in-volume.yaml",
-    "notes": "notes.yaml",
-}
-APPS = (*MANIFESTS, "links")
 
 
 def refusal(case, app):
@@ -115,10 +100,136 @@ def password_of_links(cluster):
     return cluster.get("/api/v1/namespaces/links/secrets/links-key")["data"]["key"]
 
 
+def offer_a_gpu_on_k3s(case):
+    offer(case.source, "gpu.intel.com/i915", "1")
+
+
+def offer_three_seats(case):
+    for cluster in case.clusters:
+        offer(cluster, "home.arpa/seat", "3")
+
+
+def import_the_owners_image(case):
+    import_image(case, case.source, "owner")
+
+
+def install_links(case):
+    upgrade(case.source, "first")
+
+
+@in_home("ordinary", offer_a_gpu_on_k3s, "device-resource.yaml")
+def test_talos_refuses_before_the_downtime(case):
+    assert re.search(r"target-can-run-the-pods: .* Deployment films: .* Insufficient gpu.intel.com/i915", refusal(case, "films"))
+
+    offer(case.target, "gpu.intel.com/i915", "1")
+    case.migrate("advance app films --to prepared -y")
+    change_pods(case.target, "films", securityContext={"runAsNonRoot": True})
+    assert "container web: CreateContainerConfigError: container has runAsNonRoot" in refusal(case, "films")
+    change_pods(case.target, "films", securityContext=None)
+    move(case, "films")
+    come_back(case, "films")
+
+
+@in_home("ordinary", offer_three_seats, "pair.yaml")
+def test_placeholders_fit_together_and_displace_nobody(case):
+    """The neighbour has the lowest priority, and one of the three seats that the app needs."""
+    case.accept_losses("- app/pair:host-ports")
+    case.target.kubectl("create", "namespace", "neighbour")
+    case.target.kubectl("create", "priorityclass", "spare", "--value=-10")
+    container = {"name": "web", "image": "ghcr.io/home/web:1", "resources": {"limits": {"home.arpa/seat": 1}}}
+    neighbour = {"metadata": {"name": "web"}, "spec": {"priorityClassName": "spare", "containers": [container]}}
+    wait_for("the neighbour", lambda: case.target.request("POST", "/api/v1/namespaces/neighbour/pods", neighbour).ok)
+    assert "Insufficient home.arpa/seat" in refusal(case, "pair")
+    assert "deletionTimestamp" not in case.target.get("/api/v1/namespaces/neighbour/pods/web")["metadata"]
+    case.target.kubectl("delete", "--namespace=neighbour", "pod/web", "priorityclass/spare")
+
+    case.migrate("advance app pair --to prepared -y")
+    change_pods(case.target, "pair", securityContext={"sysctls": [{"name": "net.ipv4.ip_forward", "value": "1"}]})
+    assert "SysctlForbidden" in refusal(case, "pair")
+    change_pods(case.target, "pair", securityContext=None, volumes=[{"name": "card", "hostPath": {"path": "/dev/no-card", "type": "Directory"}}])
+    assert "/dev/no-card is not a directory" in refusal(case, "pair")
+    change_pods(case.target, "pair", volumes=None)
+    move(case, "pair")
+    come_back(case, "pair")
+
+
+@in_home("ordinary", import_the_owners_image, "image-imported-by-hand.yaml")
+def test_image_that_was_imported_by_hand(case):
+    assert "comes from no registry, and Talos lacks it" in refusal(case, "meter")
+    import_image(case, case.target, "somebody else")
+    assert "Talos has another one of that name" in refusal(case, "meter")
+    import_image(case, case.target, "owner")
+    move(case, "meter")
+    come_back(case, "meter")
+
+
+@in_home("ordinary", "init-waits-for-job.yaml")
+def test_app_that_waits_for_a_job(case):
+    output = refusal(case, "tickets")
+    assert "awaited-jobs-are-on-target: Deployment tickets names Job tickets-schema" in output
+    case.target.kubectl(*re.search(r"-n tickets create job .* -- true", output)[0].split())
+    move(case, "tickets")
+    come_back(case, "tickets")
+
+
+@in_home("ordinary", "one-poller-only.yaml", users={"http://bot.home.arpa/": "bot"})
+def test_bot_never_polls_from_both_clusters(case):
+    move(case, "bot")
+    come_back(case, "bot")
+    assert json.loads(download(case.source.machine.address, "/", {"Host": "chat.home.arpa"})[1]) == {"overlap": "no", "polled": "yes"}
+
+
+@in_home("ordinary", "middleware-chain-elsewhere.yaml")
+def test_chain_of_middlewares_in_another_namespace(case):
+    move(case, "books")
+    assert download(case.target.machine.address, "/", {"Host": "books.home.arpa"})[0]["X-Frame-Options"] == "DENY"
+    come_back(case, "books")
+
+
+@in_home("ordinary", install_links)
+def test_helm_upgrades_a_release_after_its_move(case):
+    password = password_of_links(case.source)
+    move(case, "links")
+    assert case.faults() == []
+    case.stop_users()  # the upgrade restarts the app, and changes its answer
+    upgrade(case.target, "second")
+    assert password_of_links(case.target) == password
+    wait_for("the new answer", lambda: b"second" in download(case.target.machine.address, "/", {"Host": "links.home.arpa"})[1])
+    upgrade(case.target, "first")
+    case.start_users()
+    come_back(case, "links")
+
+
+@in_home("ordinary", "trusted-proxy-in-volume.yaml")
+def test_app_that_trusts_only_the_proxies_of_k3s(case):
+    """The search does not know a network with a mask, so that list is found only by the answer of Talos."""
+    assert re.search(r"app-trusts-the-new-proxies: .* /data/proxies .* add 10.244.0.0/16", refusal(case, "hearth"))
+    proxies = case.source.volume_folder("hearth", "hearth") / "proxies"
+    proxies.write_text("10.42.0.0/16 10.244.0.0/16")
+    move(case, "hearth")
+    come_back(case, "hearth")
+
+    proxies.write_text("10.42.0.0/255.255.0.0")
+    output = automatic_rollback(case, "hearth")
+    assert "add 10.244.0.0/16 to its list of trusted proxies" in output
+    assert "look at the Pods" not in output
+
+
+@in_home("ordinary", "notes.yaml")
+def test_start_that_keeps_crashing_is_rolled_back_before_the_limit(case):
+    case.migrate("advance app notes --to prepared -y")
+    crash = [{"op": "add", "path": "/spec/template/spec/containers/0/command", "value": ["false"]}]
+    case.target.kubectl("patch", "--namespace=notes", "deployment/notes", "--type=json", "--patch", json.dumps(crash))
+    output = automatic_rollback(case, "notes")
+    assert re.search(r"the app cannot start: .*ended with status 1", output)
+    assert " logs pod/" not in output
+    assert "BackOff" in case.target.kubectl(*re.search(r"-n notes events --for \S+", output)[0].split())
+    assert case.faults() == []
+
+
+@in_home("ordinary", "slow-to-end.yaml", settings={"world": {"outage": "90s"}})
 def test_pod_that_ends_slowly(case):
     """With a hook, nothing shows beforehand that it needs its whole grace period. Then the automatic rollback waits for it."""
-    case.deploy("slow-to-end.yaml")
-    case.init(world={"outage": "90s"})
     assert re.search(r"stop-fits-the-limit: .* ignores SIGTERM, .* grace period of 2m", refusal(case, "world"))
 
     case.stop_users()
@@ -127,130 +238,3 @@ def test_pod_that_ends_slowly(case):
     case.start_users()
     assert "the grace period is over at" in automatic_rollback(case, "world")
     assert case.faults() == []
-
-
-@pytest.fixture(scope="module")
-def home(open_case):
-    """The tests below share it, so none of them may use `case`."""
-    with open_case() as case:
-        offer(case.source, "gpu.intel.com/i915", "1")
-        for cluster in case.clusters:
-            offer(cluster, "home.arpa/seat", "3")
-        import_image(case, case.source, "owner")
-        case.source.kubectl("apply", *(f"--filename={CASES / manifest}" for manifest in MANIFESTS.values()))
-        upgrade(case.source, "first")
-        case.site.set_address("chat.home.arpa", case.source.machine.address)
-        start_users_of(case, *APPS)
-        case.stop_users()
-        case.init(**dict.fromkeys(APPS, NOT_CALLED))
-        yield case
-
-
-def test_talos_refuses_before_the_downtime(home):
-    start_users_of(home, "films")
-    assert re.search(r"target-can-run-the-pods: .* Deployment films: .* Insufficient gpu.intel.com/i915", refusal(home, "films"))
-
-    offer(home.target, "gpu.intel.com/i915", "1")
-    home.migrate("advance app films --to prepared -y")
-    change_pods(home.target, "films", securityContext={"runAsNonRoot": True})
-    assert "container web: CreateContainerConfigError: container has runAsNonRoot" in refusal(home, "films")
-    change_pods(home.target, "films", securityContext=None)
-    move(home, "films")
-    come_back(home, "films")
-
-
-def test_placeholders_fit_together_and_displace_nobody(home):
-    """The neighbour has the lowest priority, and one of the three seats that the app needs."""
-    start_users_of(home, "pair")
-    home.accept_losses("- app/pair:host-ports")
-    home.target.kubectl("create", "namespace", "neighbour")
-    home.target.kubectl("create", "priorityclass", "spare", "--value=-10")
-    container = {"name": "web", "image": "ghcr.io/home/web:1", "resources": {"limits": {"home.arpa/seat": 1}}}
-    neighbour = {"metadata": {"name": "web"}, "spec": {"priorityClassName": "spare", "containers": [container]}}
-    wait_for("the neighbour", lambda: home.target.request("POST", "/api/v1/namespaces/neighbour/pods", neighbour).ok)
-    assert "Insufficient home.arpa/seat" in refusal(home, "pair")
-    assert "deletionTimestamp" not in home.target.get("/api/v1/namespaces/neighbour/pods/web")["metadata"]
-    home.target.kubectl("delete", "--namespace=neighbour", "pod/web", "priorityclass/spare")
-
-    home.migrate("advance app pair --to prepared -y")
-    change_pods(home.target, "pair", securityContext={"sysctls": [{"name": "net.ipv4.ip_forward", "value": "1"}]})
-    assert "SysctlForbidden" in refusal(home, "pair")
-    change_pods(home.target, "pair", securityContext=None, volumes=[{"name": "card", "hostPath": {"path": "/dev/no-card", "type": "Directory"}}])
-    assert "/dev/no-card is not a directory" in refusal(home, "pair")
-    change_pods(home.target, "pair", volumes=None)
-    move(home, "pair")
-    come_back(home, "pair")
-
-
-def test_image_that_was_imported_by_hand(home):
-    start_users_of(home, "meter")
-    assert "comes from no registry, and Talos lacks it" in refusal(home, "meter")
-    import_image(home, home.target, "somebody else")
-    assert "Talos has another one of that name" in refusal(home, "meter")
-    import_image(home, home.target, "owner")
-    move(home, "meter")
-    come_back(home, "meter")
-
-
-def test_app_that_waits_for_a_job(home):
-    start_users_of(home, "tickets")
-    output = refusal(home, "tickets")
-    assert "awaited-jobs-are-on-target: Deployment tickets names Job tickets-schema" in output
-    home.target.kubectl(*re.search(r"-n tickets create job .* -- true", output)[0].split())
-    move(home, "tickets")
-    come_back(home, "tickets")
-
-
-def test_bot_never_polls_from_both_clusters(home):
-    start_users_of(home, "bot")
-    move(home, "bot")
-    come_back(home, "bot")
-    assert json.loads(download(home.source.machine.address, "/", {"Host": "chat.home.arpa"})[1]) == {"overlap": "no", "polled": "yes"}
-
-
-def test_chain_of_middlewares_in_another_namespace(home):
-    start_users_of(home, "books")
-    move(home, "books")
-    assert download(home.target.machine.address, "/", {"Host": "books.home.arpa"})[0]["X-Frame-Options"] == "DENY"
-    come_back(home, "books")
-
-
-def test_helm_upgrades_a_release_after_its_move(home):
-    password = password_of_links(home.source)
-    start_users_of(home, "links")
-    move(home, "links")
-    assert home.faults() == []
-    home.stop_users()  # the upgrade restarts the app, and changes its answer
-    upgrade(home.target, "second")
-    assert password_of_links(home.target) == password
-    wait_for("the new answer", lambda: b"second" in download(home.target.machine.address, "/", {"Host": "links.home.arpa"})[1])
-    upgrade(home.target, "first")
-    start_users_of(home, "links")
-    come_back(home, "links")
-
-
-def test_app_that_trusts_only_the_proxies_of_k3s(home):
-    """The search does not know a network with a mask, so that list is found only by the answer of Talos."""
-    start_users_of(home, "hearth")
-    assert re.search(r"app-trusts-the-new-proxies: .* /data/proxies .* add 10.244.0.0/16", refusal(home, "hearth"))
-    proxies = home.source.volume_folder("hearth", "hearth") / "proxies"
-    proxies.write_text("10.42.0.0/16 10.244.0.0/16")
-    move(home, "hearth")
-    come_back(home, "hearth")
-
-    proxies.write_text("10.42.0.0/255.255.0.0")
-    output = automatic_rollback(home, "hearth")
-    assert "add 10.244.0.0/16 to its list of trusted proxies" in output
-    assert "look at the Pods" not in output
-
-
-def test_start_that_keeps_crashing_is_rolled_back_before_the_limit(home):
-    start_users_of(home, "notes")
-    home.migrate("advance app notes --to prepared -y")
-    crash = [{"op": "add", "path": "/spec/template/spec/containers/0/command", "value": ["false"]}]
-    home.target.kubectl("patch", "--namespace=notes", "deployment/notes", "--type=json", "--patch", json.dumps(crash))
-    output = automatic_rollback(home, "notes")
-    assert re.search(r"the app cannot start: .*ended with status 1", output)
-    assert " logs pod/" not in output
-    assert "BackOff" in home.target.kubectl(*re.search(r"-n notes events --for \S+", output)[0].split())
-    assert home.faults() == []

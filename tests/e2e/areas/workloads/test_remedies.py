@@ -13,6 +13,7 @@ import yaml
 from tests.e2e.areas.volumes.test_copies import processes
 from tests.e2e.areas.workloads.test_ordinary_apps import change_pods
 from tests.e2e.judge.users import ask
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 SYSCTLS = ["net.ipv4.conf.all.src_valid_mark", "net.ipv4.ip_forward"]
@@ -51,16 +52,18 @@ def configure_kubelet(cluster, settings):
     wait_for("the new settings of the kubelet", has_them)
 
 
+def deploy_unconfined_shelf(case):
+    case.apply("egress-by-ip-block.yaml")
+    change_pods(case.source, "shelf", nodeSelector={"node-role.kubernetes.io/control-plane": "true"}, securityContext=UNCONFINED)
+
+
+@in_home("ordinary", deploy_unconfined_shelf, users=False)
+@pytest.mark.ends_home
 @pytest.mark.usefixtures("enforced_policies")
 def test_accepted_cut_is_real_and_no_trial_hides_it(case):
     """The app also selects the value that only K3s gives the label of a control plane, and turns seccomp off."""
     if not case.target.has_cilium:
         pytest.skip("it needs Cilium")
-    case.deploy("egress-by-ip-block.yaml")
-    case.stop_users()
-    change_pods(case.source, "shelf", nodeSelector={"node-role.kubernetes.io/control-plane": "true"}, securityContext=UNCONFINED)
-    case.source.wait_for_workloads("shelf")
-    case.init()
     assert case.accept_losses(screen(case, "preflight app shelf")) == ["app/shelf:policy-peers"]
     paste_commands(case, screen(case, "preflight app shelf"))
     case.source.wait_for_workloads("shelf")

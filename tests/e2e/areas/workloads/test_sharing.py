@@ -26,7 +26,7 @@ def test_apps_of_one_namespace_move_and_return_in_mixed_order(case):
     for app in URLS:
         case.site.set_address(f"{app}.home.arpa", source.machine.address)
     case.judge = Judge({url: app for app, url in URLS.items()})
-    case.init()
+    case.init_as_written()
 
     def servers():
         return [case.served_by(url) for url in URLS.values()]

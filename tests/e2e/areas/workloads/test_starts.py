@@ -6,30 +6,25 @@ import pytest
 
 from portkey_migrate.core.cluster.names import MARK
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import Repeated, wait_for
 
 pytestmark = pytest.mark.for_releases
 
 KEDA = f"--filename={CASES / 'keda-definition.yaml'}"
+USERS = {f"http://{app}.home.arpa/": app for app in ("forge", "jobs", "login")}
 
 
 def deploy(case):
     for cluster in case.clusters:
         cluster.kubectl("apply", KEDA)
+        case.cleanups.callback(cluster.kubectl, "delete", KEDA)
         cluster.kubectl("wait", "--for=condition=Established", KEDA)
     case.site.set_addresses({"forge.home.arpa", "jobs.home.arpa", "login.home.arpa"}, case.source.machine.address)
-    users = {f"http://{app}.home.arpa/": app for app in ("forge", "jobs", "login")}
-    case.deploy("slow-start.yaml", "scaler-restores-replicas.yaml", "waits-for-own-public-name.yaml", users=users)
-    case.init(forge={"outage": "30m"})
+    case.apply("slow-start.yaml", "scaler-restores-replicas.yaml", "waits-for-own-public-name.yaml")
 
 
-@pytest.fixture(scope="module")
-def hard_starts(open_case):
-    with open_case() as case:
-        deploy(case)
-        yield case
-        for cluster in case.clusters:
-            cluster.kubectl("delete", KEDA)
+with_hard_starts = in_home("starts", deploy, settings={"forge": {"outage": "30m"}}, users=USERS)
 
 
 def scale_of(app):
@@ -52,9 +47,9 @@ def scaler(cluster, app):
         repeated.stop()
 
 
-def test_slow_app_moves_and_returns(hard_starts):
+@with_hard_starts
+def test_slow_app_moves_and_returns(case):
     """The fence of K3s refuses the scaler's Pod for five minutes, after which Kubernetes would wait as long again."""
-    case = hard_starts
     with scaler(case.source, "forge"):
         case.migrate("advance app forge --to protected -y")
     assert case.served_by("http://forge.home.arpa/") == "cellar"
@@ -68,8 +63,9 @@ def test_slow_app_moves_and_returns(hard_starts):
     assert case.faults() == []
 
 
-def test_scaled_app_moves_and_returns(hard_starts):
-    case, stop = hard_starts, "-n jobs scale deployment jobs --replicas=0"
+@with_hard_starts
+def test_scaled_app_moves_and_returns(case):
+    stop = "-n jobs scale deployment jobs --replicas=0"
     pause = "-n jobs annotate scaledobject.keda.sh jobs --overwrite autoscaling.keda.sh/paused=true autoscaling.keda.sh/paused-replicas-"
     assert pause in case.migrate("advance app jobs -y", status=3)
     case.source.kubectl(*pause.split())
@@ -86,8 +82,8 @@ def test_scaled_app_moves_and_returns(hard_starts):
     assert case.faults() == []
 
 
-def test_app_that_calls_itself_moves_as_two(hard_starts):
-    case = hard_starts
+@with_hard_starts
+def test_app_that_calls_itself_moves_as_two(case):
     warnings = case.migrate("preflight app login")
     assert "app-starts-without-its-hosts" in warnings
     assert "Deployment login-proxy names login.home.arpa" in warnings

@@ -1,5 +1,6 @@
-"""Ten real apps go from `migrate init` to `migrate finish`, each with a trial and a rollback, while their own clients write.
+"""Real apps go from `migrate init` to `migrate finish`, each with a trial and a rollback, while their own clients write.
 
+RELEASE=1 tests/e2e/run tests/e2e/areas/trials/test_real_apps.py -s                  # all ten, in place of two
 APPS=ntfy,wordpress tests/e2e/run tests/e2e/areas/trials/test_real_apps.py -s        # only these, and the apps that they call
 """
 
@@ -11,25 +12,26 @@ import yaml
 
 from tests.e2e.apps.home import Home, say
 from tests.e2e.operating import PLAN_NAME
+from tests.e2e.selection import IS_RELEASE
 from tests.e2e.site.waiting import wait_for
 
 #: Home Assistant moves before Mosquitto, and Node-RED after it, so that calls cross in both directions.
 APPS = ("wordpress", "redis", "dnsmasq", "home-assistant", "mosquitto", "node-red", "prometheus", "syncthing", "mongodb", "ntfy")
-APPS_OF_A_SAMPLE = ("ntfy", "syncthing")
+USUAL_APPS = ("ntfy", "syncthing")
 #: A sample ends after the rollbacks, which halves its time.
 IS_SAMPLE = bool(os.environ.get("SAMPLE"))
 
 
-def chosen_apps():
+def chosen_apps(default=APPS):
     if names := os.environ.get("APPS"):
         return names.split(",")
-    return APPS_OF_A_SAMPLE if IS_SAMPLE else APPS
+    return default
 
 
 @pytest.fixture
 def home(case):
     with ExitStack() as stack:
-        yield Home(case, chosen_apps(), stack)
+        yield Home(case, chosen_apps(APPS if IS_RELEASE else USUAL_APPS), stack)
 
 
 def do(case, command):

@@ -8,14 +8,18 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler
 
 import pytest
+import yaml
 
 from tests.e2e.areas.volumes.test_copies import MIB, SmallDisk
 from tests.e2e.case import CASES
 from tests.e2e.judge import announced_downtimes
 from tests.e2e.judge.users import ask
-from tests.e2e.shared_home import NOT_CALLED, start_users_of
+from tests.e2e.selection import repetitions
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import cilium
 from tests.e2e.site.waiting import wait_for
+
+PRIVILEGED = ("metadata: {name: notes}", "metadata: {name: notes, labels: {pod-security.kubernetes.io/enforce: privileged}}")
 
 with_policies = pytest.mark.skipif(cilium.NETWORK == "kube-proxy", reason="nothing enforces NetworkPolicies")
 
@@ -28,6 +32,11 @@ def leftovers(case):
     return {*namespaces, *(volume["metadata"]["name"] for volume in volumes), *(name for name in helpers if "/pm-copy" in name)}
 
 
+def wait_for_the_end_of_earlier_trials(case):
+    """The table of volumes has the namespace of each claim."""
+    wait_for("the end of earlier trials", lambda: "pm-try-" not in case.target.kubectl("get", "namespaces,persistentvolumes"))
+
+
 def deploy_changed(case, manifest, *replacements):
     text = (CASES / manifest).read_text()
     for old, new in replacements:
@@ -36,12 +45,24 @@ def deploy_changed(case, manifest, *replacements):
     case.source.kubectl("apply", "--filename=-", stdin=text)
 
 
-@with_policies
-def test_app_with_a_database_passes_on_its_data_and_the_move_has_nothing_of_the_trial(case):
+def deploy_like_notes(case, app, container, *replacements):
+    """`container`: one more line for its container."""
+    deploy_changed(case, "notes.yaml", *replacements, ("notes", app), ("        env:", f"        {container}\n        env:"))
+
+
+def starting_only_if(condition):
+    script = f"{condition} && exec /app/web.py"
+    return f"command: [bash, -c, {json.dumps(script)}]"
+
+
+def deploy_wiki(case):
     headless = ("spec: {selector: {app: db}", "spec: {clusterIP: None, selector: {app: db}")
     deploy_changed(case, "wiki.yaml", ("@db/", "@db.wiki.svc.cluster.local/"), headless)
-    case.start_users()
-    case.init()
+
+
+@with_policies
+@in_home("trials", deploy_wiki)
+def test_app_with_a_database_passes_on_its_data_and_the_move_has_nothing_of_the_trial(case):
     assert "only a prepared app can be tried" in case.migrate("try app wiki -y", status=3)
     assert "migrate try app wiki" in case.migrate("advance app wiki -y")
     assert "no terminal to ask on" in case.migrate("try app wiki --no-input", status=2)
@@ -80,37 +101,41 @@ def test_kept_trial_of_a_forgotten_app_is_named_and_removed(case):
     assert "namespace/pm-try-blog" not in leftovers(case)
 
 
-@with_policies
-def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
+def deploy_drafts(case):
     """The app reads from its volume how it behaves on Talos."""
     script = (
         "grep -qs $NODE_NAME /data/crash && { echo no licence for this machine; exit 3; }; [ $NODE_NAME = attic ] || . /data/env; exec /app/web.py"
     )
-    deploy_changed(case, "notes.yaml", ("        env:", f"        command: [bash, -c, {json.dumps(script)}]\n        env:"))
-    case.start_users()
-    case.init()
-    case.migrate("advance app notes -y")
-    before, folder = leftovers(case), case.source.volume_folder("notes", "notes")
+    deploy_like_notes(case, "drafts", f"command: [bash, -c, {json.dumps(script)}]")
+
+
+@with_policies
+@in_home("trials", deploy_drafts)
+def test_trial_fails_with_the_cause_and_says_which_volume_was_too_large(case):
+    case.migrate("advance app drafts -y")
+    wait_for_the_end_of_earlier_trials(case)
+    before = leftovers(case)
+    folder = case.source.volume_folder("drafts", "drafts")
     case.use_printed_roles(also="migrate try")
 
     (folder / "crash").write_text("cellar")
-    output = case.migrate("try app notes", status=3, answer=lambda _: "y")
-    assert "The trial of app/notes failed" in output
+    output = case.migrate("try app drafts", status=3, answer=lambda _: "y")
+    assert "The trial of app/drafts failed" in output
     assert "container web ended with status 3" in output
     assert "no licence for this machine" in output
     assert "copied while it ran" in output
 
-    assert "Claim notes/notes was empty, because it holds" in case.migrate("try app notes -y --copy-up-to 1Ki")
+    assert "Claim drafts/drafts was empty, because it holds" in case.migrate("try app drafts -y --copy-up-to 1Ki")
 
     (folder / "crash").unlink()
     refuses_proxies = """sed -i 's/setting("PASSWORD") in .* else (401/not self.headers["X-Forwarded-For"] else (400/' /app/web.py"""
     (folder / "env").write_text(refuses_proxies)
-    output = case.migrate("try app notes -y", status=3)
+    output = case.migrate("try app drafts -y", status=3)
     assert "answers 400; K3s answers 200" in output
     assert "list of trusted proxies" in output
 
-    assert case.json("status app notes")["apps"][0]["trial"] == {"result": "failed", "startSeconds": None}
-    assert "did not work in its last trial" in case.migrate("advance app notes --no-input", status=2)
+    assert case.json("status app drafts")["apps"][0]["trial"] == {"result": "failed", "startSeconds": None}
+    assert "did not work in its last trial" in case.migrate("advance app drafts --no-input", status=2)
     wait_for("the end of the volumes", lambda: leftovers(case) == before)
     assert case.faults() == []
 
@@ -157,7 +182,7 @@ def test_trial_leaves_the_reserve_of_talos_and_the_app_moves_without_it(case, sm
 
 
 @contextmanager
-def server_in_the_network(site):
+def server_in_the_network(site, port):
     """The paths that a server in the home network was asked for."""
     paths = set()
 
@@ -165,7 +190,7 @@ def server_in_the_network(site):
         def do_GET(self):
             paths.add(self.path)
 
-    server = site.serve(8099, Handler)
+    server = site.serve(port, Handler)
     try:
         yield paths
     finally:
@@ -175,15 +200,15 @@ def server_in_the_network(site):
 
 @pytest.fixture
 def outside_server(site):
-    with server_in_the_network(site) as paths:
+    with server_in_the_network(site, 8099) as paths:
         yield paths
 
 
 @with_policies
+@in_home("trials", "notes.yaml", "herald.yaml")
 def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, outside_server):
-    case.deploy("notes.yaml", "herald.yaml")
-    case.init()
     case.migrate("advance app herald -y")
+    wait_for_the_end_of_earlier_trials(case)
     before = leftovers(case)
 
     with case.start("try app herald -y --events jsonl", stderr=subprocess.PIPE) as process:
@@ -191,7 +216,8 @@ def test_trial_reaches_nobody_and_leaves_nothing_after_a_kill_at_any_step(case, 
 
     assert process.returncode == 0
     events = [json.loads(line) for line in lines if line.startswith("{")]
-    for step in dict.fromkeys(event["name"] for event in events if event["event"] == "step"):
+    steps = list(dict.fromkeys(event["name"] for event in events if event["event"] == "step"))
+    for step in repetitions(steps, 3):
         case.kill_after("try app herald -y", step)
         case.migrate("rollback app herald")
         wait_for(f"the end of a trial that was killed after {step}", lambda: leftovers(case) == before)
@@ -230,7 +256,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
 @with_policies
 def test_move_tries_an_app_that_calls_others_with_the_printed_roles_and_after_kills(case, outside_server):
     case.deploy("notes.yaml", "herald.yaml")
-    case.init(trials=True)
+    case.init_as_written()
     case.use_printed_roles()
     assert "migrate try app herald" in case.migrate("advance app herald -y")
     assert "A failure stops the move" in case.migrate("advance app herald --dry-run")
@@ -249,61 +275,63 @@ def test_move_tries_an_app_that_calls_others_with_the_printed_roles_and_after_ki
     assert case.faults() == []
 
 
-def deploy_like_notes(case, app, container, *replacements):
-    """`container`: one more line for its container."""
-    deploy_changed(case, "notes.yaml", *replacements, ("notes", app), ("        env:", f"        {container}\n        env:"))
+@with_policies
+@in_home("trials", "peers-by-full-name.yaml", trials=True, users=False)
+def test_pods_of_a_stateful_set_reach_each_other_by_their_full_names(case):
+    case.migrate("advance app ring -y")
+
+    assert "tried to reach" not in case.migrate("try app ring -y")
 
 
-def starting_only_if(condition):
-    script = f"{condition} && exec /app/web.py"
-    return f"command: [bash, -c, {json.dumps(script)}]"
+def deploy_memos(case):
+    deploy_like_notes(case, "memos", starting_only_if("grep -qx memos /var/run/secrets/kubernetes.io/serviceaccount/namespace"))
 
 
-@pytest.fixture(scope="module")
-def home(open_case, site):
-    """The tests below share it, so none of them may use `case`."""
-    with server_in_the_network(site), open_case() as case:
-        privileged = ("metadata: {name: notes}", "metadata: {name: notes, labels: {pod-security.kubernetes.io/enforce: privileged}}")
-        deploy_like_notes(case, "notes", starting_only_if("grep -qx notes /var/run/secrets/kubernetes.io/serviceaccount/namespace"))
-        deploy_like_notes(case, "feeds", starting_only_if("timeout 3 bash -c ': </dev/tcp/192.168.1.1/8099'"), privileged)
-        deploy_like_notes(case, "todo", "securityContext: {seccompProfile: {type: Unconfined}}", privileged)
-        case.deploy("peers-by-full-name.yaml")
-        case.stop_users()
-        case.init(trials=True, **dict.fromkeys(("notes", "feeds", "todo", "ring"), NOT_CALLED))
-        yield case
+def move_trial_to_the_defaults(case, app):
+    """`migrate init` writes the key there, so an owner pastes into an entry that lacks it."""
+    file = case.folder / "phases" / "apps.yaml"
+    plan = yaml.safe_load(file.read_text())
+    del plan["apps"][app]["trial"]
+    file.write_text(yaml.safe_dump(plan, sort_keys=False))
+    case.edit("apps.yaml", {"defaults": {"trial": "run"}})
 
 
 @with_policies
-def test_pods_of_a_stateful_set_reach_each_other_by_their_full_names(home):
-    home.migrate("advance app ring -y")
+@in_home("trials", deploy_memos, trials=True)
+def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_prints(case):
+    move_trial_to_the_defaults(case, "memos")
 
-    assert "tried to reach" not in home.migrate("try app ring -y")
+    refusal = case.migrate("advance app memos --to protected -y", status=3)
 
-
-@with_policies
-def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_prints(home):
-    start_users_of(home, "notes")
-
-    refusal = home.migrate("advance app notes --to protected -y", status=3)
-
-    assert not announced_downtimes(home.json("history")).get("notes")
-    file, number, setting = re.search(r"under `notes:` in (\S+):(\d+): (trial: \S+)", refusal).groups()
-    lines = (home.folder / file).read_text().splitlines(keepends=True)
+    assert not announced_downtimes(case.json("history")).get("memos")
+    file, number, setting = re.search(r"under `memos:` in (\S+):(\d+): (trial: \S+)", refusal).groups()
+    lines = (case.folder / file).read_text().splitlines(keepends=True)
     lines.insert(int(number), f"    {setting}\n")
-    (home.folder / file).write_text("".join(lines))
-    assert "Its last trial failed, which the plan accepts" in home.migrate("advance app notes", answer=lambda _: "y")
-    assert home.served_by("http://notes.home.arpa/") == "cellar"
-    assert home.faults() == []
+    (case.folder / file).write_text("".join(lines))
+    assert "Its last trial failed, which the plan accepts" in case.migrate("advance app memos", answer=lambda _: "y")
+    assert case.served_by("http://memos.home.arpa/") == "cellar"
+    assert case.faults() == []
+
+
+def deploy_feeds(case):
+    case.cleanups.enter_context(server_in_the_network(case.site, 8098))
+    deploy_like_notes(case, "feeds", starting_only_if("timeout 3 bash -c ': </dev/tcp/192.168.1.1/8098'"), PRIVILEGED)
+
+
+def deploy_todo(case):
+    deploy_like_notes(case, "todo", "securityContext: {seccompProfile: {type: Unconfined}}", PRIVILEGED)
 
 
 @with_policies
 @pytest.mark.parametrize(
     ("app", "sentence"),
-    [("feeds", "Its last trial was inconclusive"), ("todo", "Its trial on Talos was skipped:")],
+    [
+        pytest.param("feeds", "Its last trial was inconclusive", marks=in_home("trials", deploy_feeds, trials=True)),
+        pytest.param("todo", "Its trial on Talos was skipped:", marks=in_home("trials", deploy_todo, trials=True)),
+    ],
     ids=["needs-a-server", "is-not-admitted"],
 )
-def test_app_moves_if_its_trial_says_nothing_about_it(home, app, sentence):
-    start_users_of(home, app)
-    assert sentence in home.migrate(f"advance app {app} --to protected", answer=lambda _: "y")
-    assert home.served_by(f"http://{app}.home.arpa/") == "cellar"
-    assert home.faults() == []
+def test_app_moves_if_its_trial_says_nothing_about_it(case, app, sentence):
+    assert sentence in case.migrate(f"advance app {app} --to protected", answer=lambda _: "y")
+    assert case.served_by(f"http://{app}.home.arpa/") == "cellar"
+    assert case.faults() == []

@@ -7,6 +7,7 @@ import time
 from contextlib import contextmanager
 
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 
 WIKI, NOTES = "http://wiki.home.arpa/", "http://notes.home.arpa/"
 NEW_PASSWORD = "second-example"
@@ -63,9 +64,8 @@ def passwords_on_k3s(case):
     return {secret["metadata"]["name"].partition("-pm-")[0]: base64.b64decode(secret["data"]["password"]).decode() for secret in secrets}
 
 
+@in_home("changes", "wiki-with-password.yaml", "notes.yaml")
 def test_apps_return_as_they_are_now(case):
-    case.deploy("wiki-with-password.yaml", "notes.yaml")
-    case.init()
     for app in ("wiki", "notes"):
         case.migrate(f"advance app {app} --to committed -y")
 

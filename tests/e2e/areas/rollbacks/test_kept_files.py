@@ -10,8 +10,9 @@ import pytest
 from portkey_migrate.apps.storage.helper_pods import COPY_PORT
 from tests.data.volume_copy.volumes import unpacked
 from tests.e2e.areas.volumes.test_helper_pods import delete_kept_files
+from tests.e2e.judge import announced_downtimes
 from tests.e2e.operating import PLAN_NAME
-from tests.e2e.shared_home import NOT_CALLED, apply_renamed, start_users_of
+from tests.e2e.shared_home import Renamed, in_home
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
 
@@ -24,7 +25,7 @@ VOLUME_THAT_NEVER_MOUNTS = {
     "spec": {
         "accessModes": ["ReadWriteOnce"],
         "capacity": {"storage": "1Gi"},
-        "claimRef": {"namespace": "fetcher", "name": STORE},
+        "claimRef": {"namespace": "radio", "name": "pm-kept-radio"},
         "hostPath": {"path": "/no/such/folder", "type": "Directory"},
         "storageClassName": "local-path",
     },
@@ -74,113 +75,102 @@ def test_old_files_get_a_claim_of_their_own_although_a_user_has_deleted_the_mark
     assert [file.read_text() for file in fetched_as_in_the_manual(case, tmp_path).glob("*/config")] == ["old password"]
 
 
-def test_failed_move_returns_in_time_although_its_claim_for_kept_files_never_mounts(case):
-    case.deploy("fetcher.yaml")
-    case.stop_users()
-    # Only the last pass leaves this file, so the app passes its trial.
-    probe = {"exec": {"command": ["sh", "-c", "test ! -e /data/.portkey-migrate-filled"]}, "periodSeconds": 2, "timeoutSeconds": 20}
-    patch = [{"op": "add", "path": "/spec/template/spec/containers/1/readinessProbe", "value": probe}]
-    case.source.kubectl("--namespace=fetcher", "patch", "deployment/fetcher", "--type=json", f"--patch={json.dumps(patch)}")
-    case.source.kubectl("--namespace=fetcher", "rollout", "status", "deployment/fetcher")
-    case.source.kubectl("create", "--filename=-", stdin=json.dumps(VOLUME_THAT_NEVER_MOUNTS))
-    start_users_of(case, "fetcher")
-    case.init(trials=True, fetcher={"outage": "5m"})
-
-    said = case.migrate("advance app fetcher --to protected -y", status=6)
-
-    assert re.search(rf"with claim {STORE}, Pod fetcher/pm-copy-\w+ on K3s has not started: FailedMount: .*/no/such/folder", said)
-    assert "the app can read these files" in said
-    assert [outage.end - outage.start < 300 for outage in case.downtimes()] == [True]
-    assert case.served_by("http://fetcher.home.arpa/") == "attic"
-    assert "cellar" in (case.source.volume_folder("fetcher", "fetcher") / "fetched").read_text()
-    assert STORE not in case.source.kubectl("--namespace=fetcher", "get", "pvc")
-    assert case.faults() == []
-
-
-@pytest.fixture(scope="module")
-def home(open_case):
-    """The tests below share it, so none of them may use `case`."""
-    with open_case() as case:
-        for app in ("feeds", "podcasts"):
-            apply_renamed(case, "fetcher", app)
-        case.deploy("fetcher.yaml")
-        case.stop_users()
-        case.init(fetcher=NOT_CALLED, feeds=NOT_CALLED, podcasts=NOT_CALLED)
-        yield case
-
-
-def test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back(home):
-    start_users_of(home, "podcasts")
+@in_home("copies", Renamed("fetcher", "podcasts"))
+def test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back(case):
     rule = f"FORWARD -t mangle -p tcp --dport {COPY_PORT} -j DROP".split()
-    run(*home.source.machine.enter, "iptables", "--wait", "--insert", *rule)
+    run(*case.source.machine.enter, "iptables", "--wait", "--insert", *rule)
     try:
-        refusal = home.migrate("advance app podcasts --to protected -y", status=3)
+        refusal = case.migrate("advance app podcasts --to protected -y", status=3)
     finally:
-        run(*home.source.machine.enter, "iptables", "--wait", "--delete", *rule)
+        run(*case.source.machine.enter, "iptables", "--wait", "--delete", *rule)
     assert "copy-back-can-connect" in refusal
     assert "- app/podcasts:copy-back" in refusal
     assert "went down" not in refusal
-    assert home.faults() == []
+    assert case.faults() == []
 
 
-def test_claim_on_talos_ends_with_the_volume_of_the_app_and_the_one_on_k3s_stays(home):
-    start_users_of(home, "fetcher")
-    move_and_change_password(home, "fetcher")
-    home.migrate(f"rollback app fetcher --without-copy {TYPED}")
-    home.migrate("advance app fetcher --to protected -y")
-    on_talos = home.target.volume_folder("fetcher", STORE)
+@in_home("copies", "fetcher.yaml", settings={"fetcher": {"called": False}})  # a stand-in would keep its namespace on Talos
+def test_claim_on_talos_ends_with_the_volume_of_the_app_and_the_one_on_k3s_stays(case):
+    move_and_change_password(case, "fetcher")
+    case.migrate(f"rollback app fetcher --without-copy {TYPED}")
+    case.migrate("advance app fetcher --to protected -y")
+    on_talos = case.target.volume_folder("fetcher", STORE)
     assert [file.read_text() for file in on_talos.glob("*/config")] == ["new"]
-    assert seen_by_app(home.target) == [".portkey-migrate-filled", "config", "fetched", "ids"]
+    assert seen_by_app(case.target) == [".portkey-migrate-filled", "config", "fetched", "ids"]
 
-    home.migrate(f"rollback app fetcher --to planned -y {TYPED}")
+    case.migrate(f"rollback app fetcher --to planned -y {TYPED}")
 
-    wait_for("the namespace and the files to go", lambda: not on_talos.exists() and "fetcher" not in home.target.kubectl("get", "namespaces"))
-    assert [*home.source.volume_folder("fetcher", STORE).glob("*/fetched")]
+    wait_for("the namespace and the files to go", lambda: not on_talos.exists() and "fetcher" not in case.target.kubectl("get", "namespaces"))
+    assert [*case.source.volume_folder("fetcher", STORE).glob("*/fetched")]
 
 
-def test_rollback_that_a_quota_denies_a_claim_says_that_the_app_will_see_the_files(home):
-    start_users_of(home, "feeds")
-    home.source.kubectl("--namespace=feeds", "create", "quota", "claims", "--hard=persistentvolumeclaims=1")
-    on_k3s, _ = move_and_change_password(home, "feeds")
-    assert re.search("the app will see .* exceeded quota: claims", home.migrate("rollback app feeds", status=2))
+@in_home("copies", Renamed("fetcher", "feeds"))
+def test_rollback_that_a_quota_denies_a_claim_says_that_the_app_will_see_the_files(case):
+    case.source.kubectl("--namespace=feeds", "create", "quota", "claims", "--hard=persistentvolumeclaims=1")
+    on_k3s, _ = move_and_change_password(case, "feeds")
+    assert re.search("the app will see .* exceeded quota: claims", case.migrate("rollback app feeds", status=2))
 
-    said = home.migrate("rollback app feeds -y")
+    said = case.migrate("rollback app feeds -y")
 
     assert "the app can read these files" in said
     (kept,) = unpacked(on_k3s).iterdir()
     assert (kept / "config").read_text() == "old password"
     for command in ("status", "advance app feeds --to protected -y"):
-        assert f".portkey-migrate-kept-{kept.name}.*" in home.migrate(command)
-    delete_kept_files(home, said)
+        assert f".portkey-migrate-kept-{kept.name}.*" in case.migrate(command)
+    delete_kept_files(case, said)
     assert not [*on_k3s.glob(".portkey-*")]
-    assert home.faults() == []
+    assert case.faults() == []
 
 
 @pytest.fixture
-def lose_provisioner(home):
+def lose_provisioner(case):
     """Gives the class of K3s a provisioner that does not run."""
-    original = home.source.get("/apis/storage.k8s.io/v1/storageclasses/local-path")
+    original = case.source.get("/apis/storage.k8s.io/v1/storageclasses/local-path")
     original["metadata"] = {key: original["metadata"][key] for key in ("name", "annotations")}
 
     def replace(**fields):
-        home.source.kubectl("replace", "--force", "--filename=-", stdin=json.dumps({**original, **fields}))
+        case.source.kubectl("replace", "--force", "--filename=-", stdin=json.dumps({**original, **fields}))
 
     yield lambda: replace(provisioner="example.com/absent")
     replace()
 
 
-def test_rollback_has_an_end_if_its_claim_gets_no_volume(home, lose_provisioner):
-    start_users_of(home, "podcasts")
-    on_k3s, _ = move_and_change_password(home, "podcasts")
+@in_home("copies", Renamed("fetcher", "podcasts"))
+def test_rollback_has_an_end_if_its_claim_gets_no_volume(case, lose_provisioner):
+    on_k3s, _ = move_and_change_password(case, "podcasts")
     lose_provisioner()
 
-    refusal = home.migrate("rollback app podcasts -y", status=7)
+    refusal = case.migrate("rollback app podcasts -y", status=7)
 
     assert "example.com/absent" in refusal
     assert "migrate rollback app podcasts --keep-in-volume" in refusal
-    assert home.served_by("http://podcasts.home.arpa/") == "cellar"
-    assert "The app will see these old files" in home.migrate("rollback app podcasts --keep-in-volume -y", status=2)
-    home.migrate(f"rollback app podcasts --keep-in-volume {TYPED}")
+    assert case.served_by("http://podcasts.home.arpa/") == "cellar"
+    assert "The app will see these old files" in case.migrate("rollback app podcasts --keep-in-volume -y", status=2)
+    case.migrate(f"rollback app podcasts --keep-in-volume {TYPED}")
     assert [file.read_text() for file in unpacked(on_k3s).glob("*/config")] == ["old password"]
-    assert "pm-kept-podcasts" not in home.source.kubectl("--namespace=podcasts", "get", "pvc")
-    assert home.faults() == []
+    assert "pm-kept-podcasts" not in case.source.kubectl("--namespace=podcasts", "get", "pvc")
+    assert case.faults() == []
+
+
+def app_that_fails_after_its_trial(case):
+    Renamed("fetcher", "radio")(case)
+    case.source.wait_for_workloads("radio")
+    # Only the last pass leaves this file, so the app passes its trial.
+    probe = {"exec": {"command": ["sh", "-c", "test ! -e /data/.portkey-migrate-filled"]}, "periodSeconds": 2, "timeoutSeconds": 20}
+    patch = [{"op": "add", "path": "/spec/template/spec/containers/1/readinessProbe", "value": probe}]
+    case.source.kubectl("--namespace=radio", "patch", "deployment/radio", "--type=json", f"--patch={json.dumps(patch)}")
+    case.source.kubectl("--namespace=radio", "rollout", "status", "deployment/radio")
+    case.source.kubectl("create", "--filename=-", stdin=json.dumps(VOLUME_THAT_NEVER_MOUNTS))
+
+
+@in_home("copies", app_that_fails_after_its_trial, trials=True, settings={"radio": {"outage": "5m"}})
+def test_failed_move_returns_in_time_although_its_claim_for_kept_files_never_mounts(case):
+    said = case.migrate("advance app radio --to protected -y", status=6)
+
+    assert re.search(r"with claim pm-kept-radio, Pod radio/pm-copy-\w+ on K3s has not started: FailedMount: .*/no/such/folder", said)
+    assert "the app can read these files" in said
+    assert [end - start < 300 for start, end in announced_downtimes(case.json("history"))["radio"]] == [True]
+    assert case.served_by("http://radio.home.arpa/") == "attic"
+    assert "cellar" in (case.source.volume_folder("radio", "radio") / "fetched").read_text()
+    assert "pm-kept-radio" not in case.source.kubectl("--namespace=radio", "get", "pvc")
+    assert case.faults() == []

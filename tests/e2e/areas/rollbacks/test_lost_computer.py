@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from tests.e2e.operating import PLAN_NAME, Operator
+from tests.e2e.shared_home import Renamed, in_home
 from tests.e2e.site.waiting import wait_for
 
 NOTES = "http://notes.home.arpa/"
@@ -43,7 +44,7 @@ def write_on_talos(case):
 def test_second_user_rolls_back_and_a_third_one_finishes(case, step, side):
     case.environment["PASSPHRASE"] = "correct horse battery staple"
     case.deploy("notes.yaml")
-    case.init(trials=True)
+    case.init_as_written()
     case.migrate("state backup --passphrase-from env:PASSPHRASE")
     for command, node in (("rollback app notes -y", "attic"), (MOVE, "cellar")):
         case.kill_in_downtime(MOVE, step)
@@ -57,36 +58,37 @@ def test_second_user_rolls_back_and_a_third_one_finishes(case, step, side):
     assert case.faults() == []
 
 
+@pytest.mark.ends_home
+@in_home("changes", Renamed("notes", "diary"))
 def test_teammate_declines_a_restore_repeats_it_later_and_adopts_the_app_on_its_first_copy(case, tmp_path):
     def pods_of_the_copy():
-        pods = [pod["metadata"]["name"] for cluster in case.clusters for pod in cluster.get("/api/v1/namespaces/notes/pods")["items"]]
+        pods = [pod["metadata"]["name"] for cluster in case.clusters for pod in cluster.get("/api/v1/namespaces/diary/pods")["items"]]
         return [name for name in pods if name.startswith("pm-copy")]
 
+    move = "advance app diary --to protected -y"
     case.environment["PASSPHRASE"] = "correct horse battery staple"
     (tmp_path / "teammate").mkdir()
     teammate = Operator(tmp_path / "teammate", "", case.clusters)
     teammate.environment = {**case.environment, "HOME": str(teammate.home)}
     teammate.source, teammate.target = case.source, case.target
-    case.deploy("notes.yaml")
-    case.init()
     case.migrate("state backup --passphrase-from env:PASSPHRASE")
-    case.kill_after("advance app notes --to prepared -y", "claim:target")
+    case.kill_after("advance app diary --to prepared -y", "claim:target")
     age_leases(case)
     assert "was not taken over" in restore(teammate, confirm="no", status=5)
-    teammate.migrate(MOVE, status=7)
-    case.migrate("advance app notes --to prepared -y")
+    teammate.migrate(move, status=7)
+    case.migrate("advance app diary --to prepared -y")
     output = restore(teammate)
     assert ("Restoring the copy" in output, "No move is unfinished" in output) == (True, True)
-    case.migrate(MOVE, status=5)
+    case.migrate(move, status=5)
     assert case.faults() == []
 
-    deployment = "/apis/apps/v1/namespaces/notes/deployments/notes"
+    deployment = "/apis/apps/v1/namespaces/diary/deployments/diary"
     case.source.patch(deployment, {"spec": {"replicas": 0}})
-    case.target.patch("/api/v1/namespaces/notes", {"metadata": {"labels": {"portkey-migrate.io/fence-notes": "open"}}})
+    case.target.patch("/api/v1/namespaces/diary", {"metadata": {"labels": {"portkey-migrate.io/fence-diary": "open"}}})
     case.target.patch(deployment, {"spec": {"replicas": 1}})
     wait_for("the app on Talos", lambda: case.target.get(deployment)["status"].get("readyReplicas"))
-    wait_for("the question", lambda: "is unfinished: Talos lacks" in teammate.migrate("adopt app notes -y", status=None))
+    wait_for("the question", lambda: "is unfinished: Talos lacks" in teammate.migrate("adopt app diary -y", status=None))
     assert pods_of_the_copy()
-    assert "app/notes is committed" in teammate.migrate(f"adopt app notes -y --confirm {PLAN_NAME}")
+    assert "app/diary is committed" in teammate.migrate(f"adopt app diary -y --confirm {PLAN_NAME}")
     assert pods_of_the_copy() == []
-    wait_for("an answer of Talos", lambda: case.served_by(NOTES) == "cellar")
+    wait_for("an answer of Talos", lambda: case.served_by("http://diary.home.arpa/") == "cellar")

@@ -6,7 +6,9 @@ import pty
 import signal
 import termios
 
-NOTES = "http://notes.home.arpa/"
+from tests.e2e.shared_home import Renamed, in_home
+
+MEMOS = "http://memos.home.arpa/"
 
 
 def take_terminal():
@@ -26,16 +28,15 @@ def close_terminal_in_downtime(case, command):
         return process.wait()
 
 
+@in_home("changes", Renamed("notes", "memos"))
 def test_closed_terminal_leaves_no_app_down_and_guard_finds_one_that_a_kill_leaves(case):
-    case.deploy("notes.yaml")
-    case.init()
-    assert close_terminal_in_downtime(case, "advance app notes --to protected -y") in (0, 130)
-    assert case.served_by(NOTES) == "cellar"
+    assert close_terminal_in_downtime(case, "advance app memos --to protected -y") in (0, 130)
+    assert case.served_by(MEMOS) == "cellar"
     assert "SIGHUP: going on" in (case.folder / "state" / "runs" / "without-terminal.log").read_text()
-    case.migrate("advance app notes --to protected -y")
-    case.kill_in_downtime("rollback app notes -y", "scale-up")
-    assert "notes is down, and no command is running" in case.migrate("guard", status=9)
-    case.migrate("rollback app notes -y")
-    assert case.served_by(NOTES) == "attic"
+    case.migrate("advance app memos --to protected -y")
+    case.kill_in_downtime("rollback app memos -y", "scale-up")
+    assert "memos is down, and no command is running" in case.migrate("guard", status=9)
+    case.migrate("rollback app memos -y")
+    assert case.served_by(MEMOS) == "attic"
     case.migrate("guard")
     assert case.faults() == []

@@ -3,13 +3,12 @@
 import shutil
 from functools import partial
 
-import pytest
-
 from tests.e2e.operating import PLAN_NAME
-from tests.e2e.shared_home import NOT_CALLED, apply_renamed, start_users_of
+from tests.e2e.shared_home import Renamed, in_home
 from tests.e2e.site.waiting import wait_for
 
 FETCHER = "http://fetcher.home.arpa/"
+PAPERS = "http://papers.home.arpa/"
 TYPED = f"--confirm {PLAN_NAME}"
 
 
@@ -63,80 +62,73 @@ def test_app_returns_while_talos_is_off_and_its_writes_there_are_kept(case):
     assert case.served_by(FETCHER) == "cellar"
 
 
-@pytest.fixture(scope="module")
-def home(open_case):
-    """The tests below share it, so none of them may use `case`."""
-    with open_case() as case:
-        apply_renamed(case, "fetcher", "feeds")
-        case.deploy("fetcher.yaml", "wiki.yaml", "wiki-hook.yaml")
-        case.stop_users()
-        case.source.kubectl("--namespace=wiki", "wait", "--for=condition=Complete", "job/wiki-hook", "--timeout=5m")
-        case.init(wiki={"members": ["wiki", "db"], **NOT_CALLED}, fetcher=NOT_CALLED, feeds=NOT_CALLED)
-        yield case
-
-
-def test_k3s_keeps_its_files_after_the_volume_on_talos_was_lost(home):
-    start_users_of(home, "fetcher")
-    home.migrate("advance app fetcher --to protected -y")
-    on_k3s, on_talos = (cluster.volume_folder("fetcher", "fetcher") for cluster in home.clusters)
+@in_home("copies", Renamed("fetcher", "papers"))
+def test_k3s_keeps_its_files_after_the_volume_on_talos_was_lost(case):
+    case.migrate("advance app papers --to protected -y")
+    on_k3s, on_talos = (cluster.volume_folder("papers", "papers") for cluster in case.clusters)
     before = ids(on_k3s)
-    home.target.kubectl("--namespace=fetcher", "scale", "deployment/fetcher", "--replicas=0")
-    wait_for("the Pod to end", lambda: not home.target.kubectl("--namespace=fetcher", "get", "pods", "--selector=app=fetcher", "--output=name"))
+    case.target.kubectl("--namespace=papers", "scale", "deployment/papers", "--replicas=0")
+    wait_for("the Pod to end", lambda: not case.target.kubectl("--namespace=papers", "get", "pods", "--selector=app=papers", "--output=name"))
     shutil.move(on_talos, on_talos.with_name(f"{on_talos.name}.lost"))
-    home.target.kubectl("--namespace=fetcher", "scale", "deployment/fetcher", "--replicas=1")
-    wait_for("the app on a new folder", lambda: (on_talos / "ids").exists() and home.served_by(FETCHER) == "cellar")
+    case.target.kubectl("--namespace=papers", "scale", "deployment/papers", "--replicas=1")
+    wait_for("the app on a new folder", lambda: (on_talos / "ids").exists() and case.served_by(PAPERS) == "cellar")
 
-    refusal = home.migrate("rollback app fetcher -y", status=7)
+    refusal = case.migrate("rollback app papers -y", status=7)
     assert "not the volume that the move has filled" in refusal
     assert "A copy would delete" in refusal
     assert "--without-copy" in refusal
-    assert (ids(on_k3s), home.served_by(FETCHER)) == (before, "cellar")
-    assert "is not copied back" in home.migrate("rollback app fetcher --without-copy -y", status=2)
-    home.migrate(f"rollback app fetcher --without-copy {TYPED}")
+    assert (ids(on_k3s), case.served_by(PAPERS)) == (before, "cellar")
+    assert "is not copied back" in case.migrate("rollback app papers --without-copy -y", status=2)
+    case.migrate(f"rollback app papers --without-copy {TYPED}")
 
-    assert home.served_by(FETCHER) == "attic"
+    assert case.served_by(PAPERS) == "attic"
     assert ids(on_k3s) >= before
     assert not (on_k3s / ".portkey-migrate-copy").exists()
-    wait_for("the empty claim to go", lambda: "pm-kept" not in home.source.kubectl("--namespace=fetcher", "get", "pvc"))
-    assert faults_except(home, "failed requests", "lost writes") == []
+    wait_for("the empty claim to go", lambda: "pm-kept" not in case.source.kubectl("--namespace=papers", "get", "pvc"))
+    assert faults_except(case, "failed requests", "lost writes") == []
 
 
-def test_automatic_rollback_copies_back_what_a_worker_wrote_on_talos(home):
-    start_users_of(home, "feeds")
-    home.migrate("advance app feeds --to prepared -y")
+@in_home("copies", Renamed("fetcher", "comics"))
+def test_automatic_rollback_copies_back_what_a_worker_wrote_on_talos(case):
+    case.migrate("advance app comics --to prepared -y")
     never_ready = '[{"op": "replace", "path": "/spec/template/spec/containers/0/readinessProbe/httpGet/port", "value": 9}]'
-    home.target.kubectl("--namespace=feeds", "patch", "deployment/feeds", "--type=json", f"--patch={never_ready}")
-    on_k3s, on_talos = (cluster.volume_folder("feeds", "feeds") for cluster in home.clusters)
-    home.kill_in_downtime("advance app feeds -y", after_step="scale-up:target")
+    case.target.kubectl("--namespace=comics", "patch", "deployment/comics", "--type=json", f"--patch={never_ready}")
+    on_k3s, on_talos = (cluster.volume_folder("comics", "comics") for cluster in case.clusters)
+    case.kill_in_downtime("advance app comics -y", after_step="scale-up:target")
     wait_for("a record of the worker on Talos", lambda: "cellar" in (on_talos / "fetched").read_text())
-    home.target.kubectl("--namespace=feeds", "delete", "deployment/feeds")  # the move fails at once, and not after its time limit
+    case.target.kubectl("--namespace=comics", "delete", "deployment/comics")  # the move fails at once, and not after its time limit
 
-    said = home.migrate("advance app feeds -y", status=6)
+    said = case.migrate("advance app comics -y", status=6)
 
     assert (on_k3s / "fetched").read_text().startswith((on_talos / "fetched").read_text())
-    (kept,) = home.source.volume_folder("feeds", "pm-kept-feeds").iterdir()
+    (kept,) = case.source.volume_folder("comics", "pm-kept-comics").iterdir()
     assert "cellar" not in (kept / "fetched").read_text()
-    assert "claim feeds/pm-kept-feeds on K3s" in said
+    assert "claim comics/pm-kept-comics on K3s" in said
     assert not [*on_k3s.glob(".portkey-*")]
-    assert "has to be prepared again" in home.migrate("advance app feeds -y", status=3)
-    assert home.faults() == []
+    assert "has to be prepared again" in case.migrate("advance app comics -y", status=3)
+    assert case.faults() == []
 
 
-def test_app_that_needs_its_database_returns_without_its_deployment_and_with_a_typo_in_the_plan(home, request):
+def wiki_with_a_finished_hook(case):
+    case.apply("wiki.yaml", "wiki-hook.yaml")
+    case.source.kubectl("--namespace=wiki", "wait", "--for=condition=Complete", "job/wiki-hook", "--timeout=5m")
+
+
+@in_home("copies", wiki_with_a_finished_hook, settings={"wiki": {"members": ["wiki", "db"]}})
+def test_app_that_needs_its_database_returns_without_its_deployment_and_with_a_typo_in_the_plan(case, request):
     """Its web Pod is ready only while PostgreSQL answers, and a finished Pod has its labels."""
-    start_users_of(home, "wiki")
-    moved = home.migrate("advance app wiki --to protected -y")
+    moved = case.migrate("advance app wiki --to protected -y")
     assert moved.index("scale-to-0:source/wiki") < moved.index("scale-to-0:source/db")
-    assert home.faults() == []
+    assert case.faults() == []
 
-    home.target.kubectl("--namespace=wiki", "delete", "deployment/wiki")
-    apps = home.folder / "phases" / "apps.yaml"
+    case.target.kubectl("--namespace=wiki", "delete", "deployment/wiki")
+    apps = case.folder / "phases" / "apps.yaml"
     request.addfinalizer(partial(apps.write_text, apps.read_text()))
     apps.write_text(apps.read_text().replace("\n  wiki:", "\n\twiki:"))
-    refusal = home.migrate("advance app wiki -y", status=2)
+    refusal = case.migrate("advance app wiki -y", status=2)
     assert "1 fault" in refusal
     assert "a tab" in refusal
-    home.migrate("rollback app wiki -y")
+    case.migrate("rollback app wiki -y")
 
-    assert home.served_by("http://wiki.home.arpa/") == "attic"
-    assert faults_except(home, "failed requests") == []
+    assert case.served_by("http://wiki.home.arpa/") == "attic"
+    assert faults_except(case, "failed requests") == []

@@ -6,6 +6,7 @@ import pytest
 
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.runbook import blocks_of, follow_runbook, paste
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 
@@ -47,13 +48,13 @@ def test_copied_app_returns_by_hand_and_nothing_copies_over_its_new_writes(case)
     assert list(case.judge.faulty_writes()) == []
 
 
+@pytest.mark.ends_home
+@in_home("copies", "late-writer.yaml")
 def test_runbook_waits_for_the_last_write_and_refuses_harmful_steps(case):
     def set_retention(policy):
         change = f'{{"spec":{{"persistentVolumeClaimRetentionPolicy":{{"whenScaled":"{policy}"}}}}}}'
         case.target.kubectl("--namespace=late", "patch", "statefulset/late", "--patch", change)
 
-    case.deploy("late-writer.yaml")
-    case.init()
     case.migrate("advance app late --to protected -y")
     assert paste(case, blocks_of(case, "late")[0]) == 0
     assert paste(case, "export WAIT=1" + block_with(case, "late", " copy-back ")) == 1

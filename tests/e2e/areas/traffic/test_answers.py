@@ -6,6 +6,7 @@ from http.server import BaseHTTPRequestHandler
 import pytest
 
 from tests.e2e.judge.users import ask
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 DESK, BLOG = "http://anna:secret@desk.home.arpa/", "http://blog.home.arpa/"
@@ -39,11 +40,9 @@ def set_middleware_on_talos(case, name, status):
     wait_for("Traefik to load the route", lambda: ask("GET", "http://desk.home.arpa/", at=case.target.machine.address).status == status)
 
 
+@pytest.mark.ends_home
+@in_home("answers", "desk.yaml", users={DESK: "desk"}, settings={"desk": {"http": "/call"}})
 def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
-    case.site.set_address("desk.home.arpa", case.source.machine.address)
-    case.deploy("desk.yaml", users={DESK: "desk"})
-    case.init(desk={"http": "/call"})
-
     database.works = False
     said = case.migrate("advance app desk --to prepared -y", status=3)
     assert re.search(r"hosts-answer-before-the-move: .*http://desk.home.arpa/call .*\b401\b.*\b500\b", said)
@@ -72,10 +71,10 @@ def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
     assert case.faults() == []
 
 
+@in_home("answers", "blog.yaml")
 def test_names_are_followed_through_a_move_and_a_rollback(case):
+    """It has to be the first test of its home, because the task looks at the names of all apps that have begun to move."""
     k3s, talos = (cluster.machine.address for cluster in case.clusters)
-    case.deploy("blog.yaml")
-    case.init()
     said = case.migrate("advance app blog --to protected -y")
     assert "names-lead-to-the-app" in said
     assert f"change in DNS: blog.home.arpa from {k3s} to {talos}" in said

@@ -6,11 +6,14 @@ import pytest
 
 from tests.e2e.judge import Outage, announced_downtimes, unexcused
 from tests.e2e.judge.users import PATIENCE, ask
-from tests.e2e.shared_home import start_users_of
+from tests.e2e.selection import IS_RELEASE
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import policies
 from tests.e2e.site.waiting import Repeated, wait_for
 
 APPS = ("desk", "pair", "safe")
+#: Only the first order also checks the relays of desk, and a changed app.
+ORDERS = [("desk", "pair", "safe"), ("safe", "pair", "desk")]
 #: The caller, the app that it calls, and the address.
 CALLS = (
     ("desk", "pair", "http://pair-0.pods.pair:8080/"),
@@ -45,18 +48,14 @@ class Calls:
                 yield f"{caller} failed {len(outside)} of {len(answers)} times to call {address}: {outside[0]} to {outside[-1]}"
 
 
-@pytest.fixture(scope="module")
-def home(open_case, clusters):
-    """Each test ends with all apps planned."""
-    with policies.enforced(clusters), open_case() as case:
-        case.deploy("ring.yaml")
-        case.init()
-        yield case
+def ring(case):
+    """Each test of this home ends with all apps planned."""
+    case.cleanups.enter_context(policies.enforced(case.clusters))
+    case.apply("ring.yaml")
 
 
 @pytest.fixture
-def calls(home):
-    start_users_of(home, *APPS)
+def calls(case):
     for caller, _, address in CALLS:
         wait_for(f"an answer of {address}", lambda caller=caller, address=address: call(caller, address).status == 200)
     made = Calls()
@@ -100,28 +99,29 @@ def check_changed_app_is_refused(case):
     case.source.patch("/api/v1/namespaces/safe/services/safe", {"spec": {"ports": [http]}})
 
 
-@pytest.mark.parametrize(("first", "second", "third"), [("desk", "pair", "safe"), ("safe", "pair", "desk")])
-def test_calls_follow_each_move_and_rollback(home, calls, first, second, third):
-    expect(home)
-    home.migrate(f"advance app {first} --to protected -y")
-    expect(home, first)
+@in_home("ring", ring)
+@pytest.mark.parametrize(("first", "second", "third"), ORDERS if IS_RELEASE else ORDERS[:1])
+def test_calls_follow_each_move_and_rollback(case, calls, first, second, third):
+    expect(case)
+    case.migrate(f"advance app {first} --to protected -y")
+    expect(case, first)
     time.sleep(1)  # the soak
-    home.migrate(f"advance app {first} --to committed -y")
+    case.migrate(f"advance app {first} --to committed -y")
     if first == "desk":
-        check_changed_app_is_refused(home)
-    home.migrate(f"advance app {second} --to protected -y")
-    expect(home, first, second)
+        check_changed_app_is_refused(case)
+    case.migrate(f"advance app {second} --to protected -y")
+    expect(case, first, second)
     if first == "desk":
-        check_relays_of_desk(home)
+        check_relays_of_desk(case)
 
-    home.migrate(f"rollback app {first} --to planned -y")
-    expect(home, second)
-    home.migrate(f"advance app {third} --to protected -y")
-    expect(home, second, third)
+    case.migrate(f"rollback app {first} --to planned -y")
+    expect(case, second)
+    case.migrate(f"advance app {third} --to protected -y")
+    expect(case, second, third)
 
     for app in (second, third):
-        home.migrate(f"rollback app {app} --to planned -y")
-    expect(home)
-    assert [*home.faults(), *calls.failures(home)] == []
-    wait_for("the end of all relays", lambda: not objects_of_migrate(home.source) and not objects_of_migrate(home.target))
-    wait_for("the end of the namespaces", lambda: not {*APPS} & {item["metadata"]["name"] for item in home.target.get("/api/v1/namespaces")["items"]})
+        case.migrate(f"rollback app {app} --to planned -y")
+    expect(case)
+    assert [*case.faults(), *calls.failures(case)] == []
+    wait_for("the end of all relays", lambda: not objects_of_migrate(case.source) and not objects_of_migrate(case.target))
+    wait_for("the end of the namespaces", lambda: not {*APPS} & {item["metadata"]["name"] for item in case.target.get("/api/v1/namespaces")["items"]})

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from portkey_migrate.traffic.relays.haproxy import ENTRANCE_PORT
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 SERVICES = "/api/v1/namespaces/pm-entrance/services"
@@ -41,12 +42,10 @@ def all_survive(cluster):
     return all(survives_a_check(cluster.machine.address, *ports) for _ in range(PAIRS))
 
 
+@in_home("answers", "blog.yaml", users=False)
 def test_check_of_the_detour_resets_no_connection_and_refresh_corrects_an_earlier_one(case):
     if not case.target.has_cilium:
         pytest.skip("kube-proxy gives the second connection another source")
-    case.deploy("blog.yaml")
-    case.stop_users()
-    case.init()
     case.migrate("advance app blog --to prepared -y")
     assert all_survive(case.target)
 

@@ -4,12 +4,16 @@ from contextlib import ExitStack
 
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import User, ask
+from tests.e2e.shared_home import in_home
 
 # The app ends 0.2 s after SIGTERM, so it cuts off requests that it has got just before.
 SLOW_ANSWERS = """\
         env:
         - {name: DELAY, value: "0.5"}"""
-APPS = ("notes", "blog")  # one that stops, and one without data
+#: The manifest of each app. One stops, and the other has no data.
+APPS = {"diary": "notes", "news": "blog"}
+#: For all tests of the home, because the entrances keep the wait with which they were made.
+LONG_WAIT = "2m"
 
 
 def faults(case, app, command):
@@ -27,14 +31,16 @@ def faults(case, app, command):
         yield from user.faulty_writes()
 
 
+def slow_apps(case):
+    for app, original in APPS.items():
+        manifest = (CASES / f"{original}.yaml").read_text().replace(original, app)
+        case.source.kubectl("apply", "--filename=-", stdin=manifest.replace("        env:", SLOW_ANSWERS))
+
+
+@in_home("long-wait", slow_apps, users=False)
 def test_slow_requests_through_either_cluster_are_finished_in_a_move_and_in_a_rollback(case, monkeypatch):
     monkeypatch.setitem(ask.__kwdefaults__, "patience", 180)
-    for app in APPS:
-        case.source.kubectl("apply", "--filename=-", stdin=(CASES / f"{app}.yaml").read_text().replace("        env:", SLOW_ANSWERS))
-    case.source.wait_for_workloads(*APPS)
-    case.site.set_addresses([f"{app}.home.arpa" for app in APPS], case.source.machine.address)
-    case.init()
-    case.edit("migration.yaml", {"connection-wait": "3m"})  # so that a busy computer excuses no failure
+    case.edit("migration.yaml", {"connection-wait": LONG_WAIT})  # so that a busy computer excuses no failure
     found = []
     for app in APPS:
         case.migrate(f"advance app {app} --to prepared -y")

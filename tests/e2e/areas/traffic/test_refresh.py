@@ -4,8 +4,9 @@ import time
 
 import pytest
 
-from tests.e2e.areas.traffic.test_calls import Calls, call, expect, objects_of_migrate
+from tests.e2e.areas.traffic.test_calls import Calls, call, expect, objects_of_migrate, ring
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 DRAIN = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=10m")
@@ -108,9 +109,9 @@ def check_policies_follow_their_owner(case):
     assert call("pair", "http://safe.safe/").status == 200
 
 
-def test_relays_follow_the_plan_and_the_ports_and_policies_of_apps(case, enforced_policies):
-    case.deploy("ring.yaml")
-    case.init()
+@pytest.mark.ends_home
+@in_home("ring", ring)
+def test_relays_follow_the_plan_and_the_ports_and_policies_of_apps(case):
     case.migrate("advance app pair --to protected -y")
     expect(case, "pair")
     assert "are up to date" in said(case, "refresh")  # without a question

@@ -14,7 +14,7 @@ def served_through_both(case, url):
 
 def test_apps_are_reached_through_both_clusters_in_each_state(case):
     case.deploy("notes.yaml", "blog.yaml")
-    case.init()
+    case.init_as_written()
     for app, url in (("notes", NOTES), ("blog", BLOG)):
         case.migrate(f"advance app {app} --to prepared -y")
         wait_for("the route of Talos", lambda url=url: served_through_both(case, url) == ["attic", "attic"])

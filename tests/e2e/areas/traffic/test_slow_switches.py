@@ -9,12 +9,13 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 
 import pytest
-import yaml
 
+from tests.e2e.areas.traffic.test_kept_connections import LONG_WAIT
 from tests.e2e.areas.traffic.test_waiting import PATIENCE, Reader
 from tests.e2e.callers import CALLER, call
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import User, ask
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import Repeated, wait_for
 
 FROZEN = 8  # seconds
@@ -28,12 +29,7 @@ def slow_switches(case, monkeypatch):
     """Prepares apps with a `connection-wait`."""
 
     def prepare(wait, *apps):
-        case.source.kubectl("apply", *(f"--filename={CASES / app}.yaml" for app in apps))
-        case.source.wait_for_workloads(*apps)
-        case.site.set_addresses([f"{app}.home.arpa" for app in apps], case.source.machine.address)
-        case.init()
-        plan = case.folder / "phases" / "migration.yaml"
-        plan.write_text(yaml.safe_dump({**yaml.safe_load(plan.read_text()), "connection-wait": wait}, sort_keys=False))
+        case.edit("migration.yaml", {"connection-wait": wait})
         for app in apps:
             case.migrate(f"advance app {app} --to prepared -y")
 
@@ -106,10 +102,12 @@ def faults_with_freezes(case, app, command, waits):
         yield from (f"{command}, {name}: {fault}" for fault in (*failed[:1], *failed[1:][-1:], *user.faulty_writes()))
 
 
+@pytest.mark.ends_home
+@in_home("long-wait", "notes.yaml", "blog.yaml", users=False)
 def test_no_request_fails_while_cilium_is_frozen_at_each_switch(case, slow_switches):
     if not case.target.has_cilium:
         pytest.skip("kube-proxy has no agent of Cilium to freeze")
-    slow_switches("2m", "notes", "blog")
+    slow_switches(LONG_WAIT, "notes", "blog")
     for cluster in case.clusters:
         cluster.kubectl("apply", f"--filename={CASES / 'callers.yaml'}")
     found = []
@@ -123,6 +121,9 @@ def test_no_request_fails_while_cilium_is_frozen_at_each_switch(case, slow_switc
 
 
 def test_count_of_a_downtime_over_the_wait_fits_that_of_the_clients(case, slow_switches):
+    case.deploy("notes.yaml")
+    case.stop_users()  # their connections would be counted too
+    case.init()
     slow_switches("10s", "notes")
     user = User("http://notes.home.arpa/", case.source.machine.address)
     try:

@@ -1,16 +1,19 @@
 """Mosquitto answers no plain GET, and is asked with the handshake of a WebSocket."""
 
-from tests.e2e.case import CASES
 from tests.e2e.judge.users import ask
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 
-def test_route_for_websockets_alone_is_tried_moved_guarded_and_rolled_back(case):
-    case.source.kubectl("apply", f"--filename={CASES / 'websocket-only-route.yaml'}")
+def mosquitto(case):
+    case.apply("websocket-only-route.yaml")
     case.source.wait_for_workloads("mosquitto")
     case.site.set_addresses(["mqtt.home.arpa"], case.source.machine.address)
     wait_for("the route", lambda: ask("GET", "http://mqtt.home.arpa/").status == 502)
-    case.init()
+
+
+@in_home("answers", mosquitto, users=False)
+def test_route_for_websockets_alone_is_tried_moved_guarded_and_rolled_back(case):
     case.migrate("advance app mosquitto --to prepared -y")
     if case.target.has_cilium:
         assert case.json("try app mosquitto -y")["trial"]["result"] == "passed"

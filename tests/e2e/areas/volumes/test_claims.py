@@ -24,7 +24,7 @@ def replace_claim(cluster, spec):
 
 def test_statefulset_never_loses_its_claim(case):
     case.deploy("ledger.yaml")
-    case.init()
+    case.init_as_written()
     source, target = case.source, case.target
     assert "statefulsets-keep-their-claims: StatefulSet ledger on K3s" in case.migrate("advance app ledger -y", status=3)
 

@@ -8,11 +8,13 @@ import random
 import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.operating import PLAN_NAME
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
 
@@ -67,11 +69,12 @@ def started_copy_pods(case):
     return [len({event["involvedObject"]["uid"] for event in found if event["involvedObject"]["name"].startswith("pm-copy-")}) for found in events]
 
 
-def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case):
+@in_home("copies", "album.yaml")
+def test_copy_pods_outlast_the_passes_and_a_killed_one_is_reported(case, request):
     source, target = case.clusters
-    case.deploy("album.yaml")
     (source.volume_folder("album", "pictures") / "first.jpg").write_text("a picture")
-    case.init()
+    plan = case.folder / "phases" / "migration.yaml"
+    request.addfinalizer(partial(plan.write_text, plan.read_text()))
     case.edit("migration.yaml", {"helper-images": {"copy": "mirror.example/python:3"}})
     case.migrate("advance app album --to prepared -y")
 

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.ceph import STORAGE_CLASS, Ceph, CephCsi
 from tests.e2e.site.waiting import wait_for
 
@@ -34,10 +35,10 @@ def change_access_mode(cluster, mode):
     cluster.kubectl("-n", "ledger", "scale", "deployment/ledger", "--replicas=1")
 
 
+@in_home(
+    "copies", "claim-for-one-pod.yaml", "folder-in-data-root.yaml", settings={"ledger": {"called": False}, "queue": {"called": False}}, users=False
+)
 def test_claim_for_one_pod_and_app_that_allows_no_other_folder(case):
-    case.source.kubectl("apply", *(f"--filename={CASES / name}" for name in ("claim-for-one-pod.yaml", "folder-in-data-root.yaml")))
-    case.source.wait_for_workloads("ledger", "queue")
-    case.init(ledger={"called": False}, queue={"called": False})
     assert "is ReadWriteOncePod" in case.migrate("advance app ledger --to prepared -y", status=3)
     assert helpers(case.source, "ledger") == []
     change_access_mode(case.source, "ReadWriteOnce")

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import platforms
 from tests.e2e.site.waiting import Repeated, wait_for
 
@@ -25,11 +26,11 @@ def operate(cluster):
         cluster.patch(STATEFUL_SET, {"metadata": {"ownerReferences": [owner]}, "spec": {"replicas": prometheus["spec"]["replicas"]}})
 
 
-@pytest.fixture
-def prometheus(case, monkeypatch):
+def prometheus(case):
     """On both clusters. It runs on K3s."""
-    monkeypatch.setitem(platforms.CUSTOM_RESOURCES, "prometheus", [("monitoring.coreos.com/v1", True, "Prometheus")])
-    (definition,) = platforms.definitions("prometheus")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(platforms.CUSTOM_RESOURCES, "prometheus", [("monitoring.coreos.com/v1", True, "Prometheus")])
+        (definition,) = platforms.definitions("prometheus")
     for cluster in case.clusters:
         cluster.kubectl("apply", "--filename=-", stdin=json.dumps(definition))
         wait_for("the kind Prometheus", lambda cluster=cluster: cluster.get(PROMETHEUSES))
@@ -37,18 +38,15 @@ def prometheus(case, monkeypatch):
     case.source.patch(f"{PROMETHEUSES}/main", {"spec": {"replicas": 1}})
     operate(case.source)
     operators = Repeated(lambda: list(map(operate, case.clusters)), 0.5)
-    yield
-    operators.stop()
+    case.cleanups.callback(operators.stop)
 
 
-@pytest.mark.usefixtures("prometheus")
+@pytest.mark.ends_home
+@in_home("copies", prometheus)
 def test_history_of_a_prometheus_is_copied_into_a_claim_that_talos_lacked(case):
-    case.start_users()
-    case.migrate("init --source-context attic --target-context cellar")
     entry = {"method": "copy", "installed": True, "select": [{"namespace": "metrics", "names": ["Prometheus/main"]}], "soak": "1s", "outage": "10m"}
-    case.edit("apps.yaml", {"apps": {"metrics": entry}})
+    case.edit("apps.yaml", {"apps": {"metrics": {**entry, "trial": "run"}}})
     (case.folder / "phases" / "9-metrics.yaml").write_text("goal: The history is on Talos\ndo:\n- app: metrics\n")
-    case.migrate("pin --replace --confirm home")
     case.migrate("advance app metrics --to protected -y")
     assert (case.served_by("http://metrics.home.arpa/"), case.faults()) == ("cellar", [])
     case.migrate("rollback app metrics --to planned -y")

@@ -12,7 +12,7 @@ import yaml
 
 from tests.e2e.case import CASES
 from tests.e2e.home import Home
-from tests.e2e.shared_home import NOT_CALLED, start_users_of
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import hardware
 from tests.e2e.site.network import COMPUTER
 from tests.e2e.site.waiting import wait_for
@@ -56,39 +56,45 @@ def result_of(case, app):
     return next(result for result in case.json(f"preflight app {app}")["checks"] if result["check"] == CHECK)
 
 
-def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
+def apply_dinners_with_a_database_for_each_pod(case):
     """Each Pod has a data folder of its own in the claim. It is named after the UID, because a check finds one with the name of the Pod."""
-    manifests = [*yaml.safe_load_all((CASES / "database-beside-its-claim.yaml").read_text())]
+    manifests = [*yaml.safe_load_all((CASES / "database-beside-its-claim.yaml").read_text().replace("recipes", "dinners"))]
     manifests[2]["spec"]["template"]["spec"]["containers"][0]["env"] += [
         {"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.uid"}}},
         {"name": "PGDATA", "value": "/var/lib/postgres/data/$(POD)"},
     ]
     case.source.kubectl("apply", "--filename=-", stdin=yaml.safe_dump_all(manifests))
-    case.start_users()
-    case.init()
+
+
+@pytest.mark.ends_home
+@in_home("pod-files", apply_dinners_with_a_database_for_each_pod)
+def test_rollback_names_the_dump_if_k3s_has_lost_rows(case):
     case.judge.wait_for_requests()
     case.stop_users()
 
-    progress, _, ending = case.migrate("advance app recipes --to protected -y", status=ROLLED_BACK).rpartition("PKM-0611")
+    progress, _, ending = case.migrate("advance app dinners --to protected -y", status=ROLLED_BACK).rpartition("PKM-0611")
     assert progress.index("source-answers-publicly") < progress.index("! source-has-its-rows")
     assert "the data on the source is not complete" in ending
     assert "No action is needed" not in ending
-    assert next(case.home.rglob("*-recipes-db-postgres.sql")).name in ending.replace(" ", "")
+    assert next(case.home.rglob("*-dinners-db-postgres.sql")).name in ending.replace(" ", "")
 
 
+def apply_pantry_as_closet(case):
+    case.source.kubectl("apply", "--filename=-", stdin=(CASES / "data-in-empty-dir.yaml").read_text().replace("pantry", "closet"))
+
+
+@in_home("pod-files", apply_pantry_as_closet)
 def test_role_of_an_earlier_release_moves_an_app_and_names_what_is_not_measured(case):
-    case.deploy("data-in-empty-dir.yaml")
-    case.init()
     case.use_printed_roles()
-    refusal(case, "advance app pantry -y")
+    refusal(case, "advance app closet -y")
     for cluster in case.clusters:
         role = cluster.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/portkey-migrate")
         cluster.kubectl("replace", "--filename=-", stdin=json.dumps(role).replace("pods/exec", "pods/nothing"))
-    for command in ("advance app pantry --to protected", "rollback app pantry"):
+    for command in ("advance app closet --to protected", "rollback app closet"):
         output = case.migrate(command, answer=lambda _: "y")
-        assert "These files end with their Pod: pantry/pantry:/data (emptyDir, size unknown)." in output
-        assert "Not measured, and lost if outside of persistent volumes: container web of pantry/pantry" in output
-    assert case.served_by(PANTRY) == "attic"
+        assert "These files end with their Pod: closet/closet:/data (emptyDir, size unknown)." in output
+        assert "Not measured, and lost if outside of persistent volumes: container web of closet/closet" in output
+    assert case.served_by("http://closet.home.arpa/") == "attic"
 
 
 @pytest.fixture
@@ -144,21 +150,11 @@ def apply_notes_with_a_folder_for_each_pod(case):
     case.source.kubectl("apply", "--filename=-", stdin=manifest)
 
 
-@pytest.fixture(scope="module")
-def home(open_case):
-    """The tests below share it, so none of them may use `case`."""
-    with open_case() as case:
-        apply_notes_with_a_folder_for_each_pod(case)
-        case.deploy("pod-files.yaml", "data-in-empty-dir.yaml", "database-beside-its-claim.yaml")
-        case.stop_users()
-        case.init(**dict.fromkeys(("notes", "pantry", "recipes"), NOT_CALLED))
-        yield case
+@in_home("pod-files", "pod-files.yaml", users=False)
+def test_data_is_found_at_each_place_and_nothing_else_is(case):
+    assert result_of(case, "tidy")["verdict"] == "ok"
 
-
-def test_data_is_found_at_each_place_and_nothing_else_is(home):
-    assert result_of(home, "tidy")["verdict"] == "ok"
-
-    error = refusal(home, "advance app hoard -y")
+    error = refusal(case, "advance app hoard -y")
     assert dict(re.findall(r"hoard/hoard:(.*?) \((.*?),", error["what"])) == {
         "/app/my notes": "container's own files",
         "/home/node/.flows": "container's own files",
@@ -167,57 +163,57 @@ def test_data_is_found_at_each_place_and_nothing_else_is(home):
         "/loki": "emptyDir",
         "/var/lib/mysql": "container's own files",
     }
-    saved = save(home, error)
+    saved = save(case, error)
     assert "-- Dump completed" in saved.pop("dump")
     assert (saved.pop("./config"), saved.pop("./config.php")) == ("key\n", "salt\n")
     assert saved == {"./notes.sqlite": "own\n", "./records": "covered\n", "./example.db": "of the image\n", "./chunk": "chunk\n"}
-    leave_behind(home, error)
-    assert "container no-shell of hoard/hoard (its image has no shell)" in home.migrate("preflight app hoard", status=None)
+    leave_behind(case, error)
+    assert "container no-shell of hoard/hoard (its image has no shell)" in case.migrate("preflight app hoard", status=None)
 
 
-def test_records_in_an_empty_dir_stop_a_move_and_a_rollback(home):
-    start_users_of(home, "pantry")
-    assert re.search(r"pantry/pantry:/data \(emptyDir, [\d,]+ bytes\)", home.migrate("advance app pantry --to protected -y", status=BLOCKED))
-    on_k3s, error = records(home.source), refusal(home, "advance app pantry -y --confirm home")
-    assert save(home, error)["./ids"].startswith(on_k3s)
-    leave_behind(home, error)
-    home.migrate("advance app pantry --to prepared -y")
+@in_home("pod-files", "data-in-empty-dir.yaml")
+def test_records_in_an_empty_dir_stop_a_move_and_a_rollback(case):
+    assert re.search(r"pantry/pantry:/data \(emptyDir, [\d,]+ bytes\)", case.migrate("advance app pantry --to protected -y", status=BLOCKED))
+    on_k3s, error = records(case.source), refusal(case, "advance app pantry -y --confirm home")
+    assert save(case, error)["./ids"].startswith(on_k3s)
+    leave_behind(case, error)
+    case.migrate("advance app pantry --to prepared -y")
 
-    home.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
-    leave_behind(home, refusal(home, "advance app pantry --to protected -y"))
-    assert "The plan leaves behind: pantry/pantry:/data" in home.migrate("advance app pantry --to protected", answer=lambda _: "y")
+    case.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
+    leave_behind(case, refusal(case, "advance app pantry --to protected -y"))
+    assert "The plan leaves behind: pantry/pantry:/data" in case.migrate("advance app pantry --to protected", answer=lambda _: "y")
 
-    home.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
-    on_talos, error = wait_for("records on Talos", lambda: records(home.target)), refusal(home, "rollback app pantry -y")
-    assert home.served_by(PANTRY) == "cellar"
-    assert save(home, error)["./ids"].startswith(on_talos)
-    leave_behind(home, error)
-    home.migrate("rollback app pantry -y")
-    assert home.served_by(PANTRY) == "attic"
+    case.edit("migration.yaml", {"leave-behind": {"pod-files": []}})
+    on_talos, error = wait_for("records on Talos", lambda: records(case.target)), refusal(case, "rollback app pantry -y")
+    assert case.served_by(PANTRY) == "cellar"
+    assert save(case, error)["./ids"].startswith(on_talos)
+    leave_behind(case, error)
+    case.migrate("rollback app pantry -y")
+    assert case.served_by(PANTRY) == "attic"
 
 
-def test_folder_that_is_named_after_the_pod_moves_with_the_printed_hostname(home):
-    start_users_of(home, "notes")
-    hostname = re.search(r"`hostname: (\S+)`", refusal(home, "advance app notes -y")["fix"][0])[1]
+@in_home("pod-files", apply_notes_with_a_folder_for_each_pod)
+def test_folder_that_is_named_after_the_pod_moves_with_the_printed_hostname(case):
+    hostname = re.search(r"`hostname: (\S+)`", refusal(case, "advance app notes -y")["fix"][0])[1]
 
     restarted = time.time()
-    home.source.patch("/apis/apps/v1/namespaces/notes/deployments/notes", {"spec": {"template": {"spec": {"hostname": hostname}}}})
-    home.source.kubectl("rollout", "status", "--namespace=notes", "deployment/notes")
-    home.judge.wait_until_served({"notes"})
-    home.excused_outages.append((restarted, time.time()))
-    home.migrate("advance app notes --to protected -y")
+    case.source.patch("/apis/apps/v1/namespaces/notes/deployments/notes", {"spec": {"template": {"spec": {"hostname": hostname}}}})
+    case.source.kubectl("rollout", "status", "--namespace=notes", "deployment/notes")
+    case.judge.wait_until_served({"notes"})
+    case.excused_outages.append((restarted, time.time()))
+    case.migrate("advance app notes --to protected -y")
 
-    assert home.faults() == []
+    assert case.faults() == []
 
 
-def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(home):
-    start_users_of(home, "recipes")
-    output = home.migrate("advance app recipes --to protected -y", status=BLOCKED)
+@in_home("pod-files", "database-beside-its-claim.yaml")
+def test_database_beside_its_claim_stays_until_the_plan_gives_it_up(case):
+    output = case.migrate("advance app recipes --to protected -y", status=BLOCKED)
     assert "the data folder of the database recipes/recipes-db:/var/lib/postgresql/data" in output
-    error = refusal(home, "advance app recipes -y")
-    assert re.search(r"COPY public.ids .*\n\w", save(home, error)["dump"])
-    assert home.faults() == []
+    error = refusal(case, "advance app recipes -y")
+    assert re.search(r"COPY public.ids .*\n\w", save(case, error)["dump"])
+    assert case.faults() == []
 
-    leave_behind(home, error)
-    home.migrate("advance app recipes --to protected -y")
-    assert home.served_by(RECIPES) == "cellar"
+    leave_behind(case, error)
+    case.migrate("advance app recipes --to protected -y")
+    assert case.served_by(RECIPES) == "cellar"

@@ -6,21 +6,25 @@ import pytest
 
 from portkey_migrate.apps.gitops.flux.node_folders import claim_in_its_place
 from portkey_migrate.core.model import Volume
-from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.node import file_server
 from tests.homes.remedies import manifests_in
+
+DIARY = Volume("diary", "diary-var-diary", "", "10Gi", "", folder="/var/diary", node="attic")
 
 
 def names(cluster, path):
     return {item["metadata"]["name"] for item in cluster.get(path)["items"]}
 
 
+def export_pictures(case):
+    (file_server(case.source) / "pictures").mkdir(parents=True, exist_ok=True)
+
+
+@in_home("copies", export_pictures, "gallery.yaml", "shows.yaml")
 def test_share_is_mounted_again_while_a_claim_and_a_folder_are_copied(case):
     source, target = case.source, case.target
     pictures = file_server(source) / "pictures"
-    pictures.mkdir(parents=True)
-    case.deploy("gallery.yaml", "shows.yaml")
-    case.init()
     assert "storage-drivers-are-on-target: Talos has no CSI driver smb.csi.k8s.io" in case.migrate("advance app shows -y", status=3)
 
     hidden = pictures.rename(pictures.with_name("not-exported"))  # the mounts of K3s stay
@@ -55,20 +59,24 @@ def class_for_velero(case):
     annotations = case.target.get(path)["metadata"]["annotations"]
     case.target.patch(path, {"metadata": {"annotations": {"defaultVolumeType": "local"}}})
     yield
-    case.target.patch(path, {"metadata": {"annotations": annotations}})
+    case.target.patch(path, {"metadata": {"annotations": {"defaultVolumeType": annotations.get("defaultVolumeType")}}})
 
 
+def fill_media_folder(case):
+    media = case.source.nodes[0].var / "media"
+    (media / "new").mkdir(parents=True, exist_ok=True)
+    (media / "new" / "first").write_text("from K3s")
+    (media / "latest").symlink_to("/var/media/new")
+    case.cleanups.callback((media / "latest").unlink)
+
+
+@in_home("copies", fill_media_folder, "nested-folders.yaml")
 @pytest.mark.usefixtures("class_for_velero")
 def test_folders_inside_each_other_share_one_claim(case):
     def in_fetcher(cluster, program):
         return cluster.kubectl("exec", "--namespace=media", "deployment/fetcher", "--", "/usr/bin/python3", "-c", program)
 
     media = case.source.nodes[0].var / "media"
-    (media / "new").mkdir(parents=True)
-    (media / "new" / "first").write_text("from K3s")
-    (media / "latest").symlink_to("/var/media/new")
-    case.deploy("nested-folders.yaml")
-    case.init()
     assert "/var/media/latest on attic is a symbolic link" in case.migrate("advance app media --to prepared -y", status=6)
     patch = '[{"op": "replace", "path": "/spec/template/spec/volumes/0/hostPath/path", "value": "/var/media/new"}]'
     case.source.kubectl("patch", "--namespace=media", "deployment/fetcher", "--type=json", f"--patch={patch}")
@@ -89,22 +97,26 @@ def test_folders_inside_each_other_share_one_claim(case):
     assert [fault for fault in case.faults() if "attic" in fault or not ("fetcher-" in fault and "player-" in fault)] == []
 
 
-def test_claim_that_is_printed_for_flux_has_the_files_of_the_folder(case):
+def printed_volume_and_claim():
+    return manifests_in("\n".join(map(str, claim_in_its_place(DIARY))))
+
+
+def diary_with_the_printed_claim(case):
     """Kubectl applies what the owner would commit."""
-    case.source.kubectl("apply", f"--filename={CASES / 'folder-of-a-node.yaml'}")
+    case.apply("folder-of-a-node.yaml")
     case.source.wait_for_workloads("diary")
     (case.source.nodes[0].var / "diary/first").write_text("from the folder")
-    folder = Volume("diary", "diary-var-diary", "", "10Gi", "", folder="/var/diary", node="attic")
-    volume, claim = manifests_in("\n".join(map(str, claim_in_its_place(folder))))
-    for manifest in (volume, claim):
+    for manifest in printed_volume_and_claim():
         case.source.kubectl("apply", "--filename=-", stdin=json.dumps(manifest))
-    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": folder.claim}}]
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": DIARY.claim}}]
     case.source.patch("/apis/apps/v1/namespaces/diary/deployments/diary", {"spec": {"template": {"spec": {"volumes": volumes}}}})
     case.source.kubectl("rollout", "status", "--namespace=diary", "deployment/diary")
-    case.start_users()
-    case.init()
 
+
+@in_home("copies", diary_with_the_printed_claim)
+def test_claim_that_is_printed_for_flux_has_the_files_of_the_folder(case):
+    _, claim = printed_volume_and_claim()
     case.migrate("advance app diary --to protected -y")
     case.target.kubectl("apply", "--server-side", "--filename=-", stdin=json.dumps(claim))
-    assert (case.target.volume_folder("diary", folder.claim) / "first").read_text() == "from the folder"
+    assert (case.target.volume_folder("diary", DIARY.claim) / "first").read_text() == "from the folder"
     assert case.faults() == []

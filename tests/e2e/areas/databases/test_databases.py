@@ -3,12 +3,10 @@
 import subprocess
 import threading
 from contextlib import contextmanager
-from functools import partial
 from itertools import count
 from pathlib import Path
 
-import pytest
-
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 PASSWORDS = {"PGPASSWORD": "example", "MYSQL_PWD": "example", "PGCONNECT_TIMEOUT": "3"}
@@ -104,37 +102,28 @@ class MariaDB(Client):
             self.acknowledged |= {(run,)}
 
 
-@pytest.fixture(scope="module")
-def home(open_case):
-    """The tests below share it, so none of them may use `case`."""
-    with open_case() as case:
-        case.apply("records.yaml")
-        case.source.wait_for_workloads("records")
-        case.init()
-        yield case
-
-
-def test_refused_login_is_named_before_the_move(home, request):
-    apps = home.folder / "phases" / "apps.yaml"
-    request.addfinalizer(partial(apps.write_text, apps.read_text()))
-    home.edit("apps.yaml", {"apps": {"records": {"databases": {"mariadb": {"user": "keeper"}}}}})
-    output = home.migrate("preflight app records", status=3)
+@in_home("servers", "records.yaml", settings={"records": {"databases": {"mariadb": {"user": "keeper"}}}}, users=False)
+def test_refused_login_is_named_before_the_move(case):
+    output = case.migrate("preflight app records", status=3)
     assert "databases-can-be-read" in output
     assert "Access denied for user 'keeper'" in output
 
 
-def test_databases_keep_every_transaction_when_both_last_passes_are_killed(home):
-    postgres, mariadb = clients = Postgres(home), MariaDB(home)
+def test_databases_keep_every_transaction_when_both_last_passes_are_killed(case):
+    case.deploy("records.yaml")
+    case.init_as_written()
+    postgres, mariadb = clients = Postgres(case), MariaDB(case)
     for client in clients:
         client.set_up()
     with postgres.writing(), mariadb.writing():
-        for command, cluster in (("advance app records --to protected -y", home.target), ("rollback app records -y", home.source)):
-            home.kill_in_downtime(command, "last")
-            home.migrate(command)
+        for command, cluster in (("advance app records --to protected -y", case.target), ("rollback app records -y", case.source)):
+            case.kill_in_downtime(command, "last")
+            case.migrate(command)
             for client in clients:
                 client.wait_for_more()
                 assert client.lost() == set()
             assert cluster.get("/apis/apps/v1/namespaces/records/statefulsets/postgres")["status"]["readyReplicas"] == 1
-    dumps = sorted(file.name.split("-", 3)[3] for file in (home.home / "home-database-dumps").iterdir())
+    dumps = sorted(file.name.split("-", 3)[3] for file in (case.home / "home-database-dumps").iterdir())
     assert dumps == ["mariadb-mariadb.sql", "mariadb-mariadb.sql.restored", "postgres-postgres.sql", "postgres-postgres.sql.restored"]
-    assert "pm-try-dump" not in home.source.kubectl("get", "pods", "--namespace=records")
+    assert "pm-try-dump" not in case.source.kubectl("get", "pods", "--namespace=records")
+    assert case.faults() == []

@@ -10,11 +10,12 @@ from itertools import count
 import pytest
 
 from tests.e2e.areas.volumes.test_pod_files import BLOCKED, refusal, result_of
-from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import Repeated, wait_for
 
 JOBS = 30381
 BASKET = 30382
+CACHE_AND_DATA = {"jobs": {"in-memory": {"redis": "cache"}}, "basket": {"in-memory": {"valkey": "data"}}}
 
 
 def send(case, port, command):
@@ -63,16 +64,8 @@ def give_a_claim(case, command):
     shell(case, shell(case, remedy(case, command)).splitlines()[-1])
 
 
-@pytest.fixture
-def servers(case):
-    case.source.kubectl("apply", f"--filename={CASES / 'keys-in-memory.yaml'}")
-    case.source.wait_for_workloads("jobs", "basket")
-    case.init(jobs={"in-memory": {"redis": "cache"}}, basket={"in-memory": {"valkey": "data"}})
-    return case
-
-
-def test_data_gets_a_claim_and_moves_with_all_its_keys(servers):
-    case = servers
+@in_home("servers", "keys-in-memory.yaml", decisions=CACHE_AND_DATA, users=False)
+def test_data_gets_a_claim_and_moves_with_all_its_keys(case):
     with losing_no_key(case, BASKET):
         assert "give basket `method: copy`" in case.migrate("advance app basket -y", status=BLOCKED)
         broken_home = case.home / "link"
@@ -86,8 +79,9 @@ def test_data_gets_a_claim_and_moves_with_all_its_keys(servers):
         case.migrate("rollback app basket -y")
 
 
-def test_cache_is_counted_in_the_question_and_comes_back_as_data(servers):
-    case = servers
+@pytest.mark.ends_home
+@in_home("servers", "keys-in-memory.yaml", decisions=CACHE_AND_DATA, users=False)
+def test_cache_is_counted_in_the_question_and_comes_back_as_data(case):
     assert [send(case, JOBS, command) for command in ("MSET a 1 b 2", "SAVE")] == ["+OK", "+OK"]
     assert "StatefulSet basket/valkey" in json.dumps(case.json("preflight app jobs"))  # only its Secret names this Redis
     said = case.migrate("advance app jobs --to protected", answer=lambda _: "y")
@@ -103,6 +97,13 @@ def test_cache_is_counted_in_the_question_and_comes_back_as_data(servers):
     assert not [file for file in case.folder.rglob("*") if file.is_file() and b":canary@" in file.read_bytes()]
 
 
+def ways_to_run_redis(case):
+    case.apply("ways-to-run-redis.yaml")
+    shell(case, "openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout tls.key -out tls.crt")
+    case.source.kubectl("create", "secret", "tls", "tls", "--namespace=ways", f"--cert={case.home}/tls.crt", f"--key={case.home}/tls.key")
+
+
+@in_home("servers", ways_to_run_redis, decisions={"ways": {"in-memory": {"ways": "cache"}}, "saving": {"in-memory": {"redis": "data"}}}, users=False)
 def test_servers_are_asked_however_they_are_set_up(case):
     def in_pod(workload, container, command):
         namespace, name = workload.split("/")
@@ -113,11 +114,6 @@ def test_servers_are_asked_however_they_are_set_up(case):
         case.source.kubectl("patch", "--namespace=saving", "deployment/redis", "--patch", json.dumps(patch))
         case.source.kubectl("rollout", "status", "--namespace=saving", "deployment/redis")
 
-    case.source.kubectl("apply", f"--filename={CASES / 'ways-to-run-redis.yaml'}")
-    shell(case, "openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout tls.key -out tls.crt")
-    case.source.kubectl("create", "secret", "tls", "tls", "--namespace=ways", f"--cert={case.home}/tls.crt", f"--key={case.home}/tls.key")
-    case.source.wait_for_workloads("ways", "saving")
-    case.init(ways={"in-memory": {"ways": "cache"}}, saving={"in-memory": {"redis": "data"}})
     clients = {
         "variable": 'redis-cli -p 7001 -a "$WORD"',
         "file": "redis-cli -p 7002 -a 'canary two'",

@@ -1,6 +1,7 @@
 """Workloads that an operator runs move and come back."""
 
 import threading
+from functools import partial
 
 import pytest
 import yaml
@@ -8,13 +9,13 @@ import yaml
 from tests.e2e.areas.gitops.test_claims_in_git import policies
 from tests.e2e.areas.gitops.test_flux import is_applied
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import Renamed, in_home
 from tests.e2e.site.cloudnative_pg import cloudnative_pg
 from tests.e2e.site.flux import Flux
 from tests.e2e.site.waiting import wait_for
 
 ORDERS = "http://orders.home.arpa/"
 CLUSTER = "/apis/postgresql.cnpg.io/v1/namespaces/orders/clusters/orders-db"
-CLAIM = "/api/v1/namespaces/orders/persistentvolumeclaims/orders-db-1"
 #: PostgreSQL counts a sparse file in this folder as a part of its size.
 HOLE = "/var/lib/postgresql/data/pgdata/base/hole"
 PADS = """
@@ -35,14 +36,12 @@ def postgres_operator(clusters):
         yield
 
 
-@pytest.fixture
-def orders(postgres_operator, case):
-    case.source.kubectl("apply", f"--filename={CASES / 'orders.yaml'}")
-    case.source.wait_for_workloads("orders")
+def deploy_orders_as(name, case):
+    Renamed("orders", name)(case)
+    case.source.wait_for_workloads(name)
     # The first Pod has waited for the creation of the database, which the estimate of the downtime would count as its start.
-    case.source.kubectl("delete", "pods", "--namespace=orders", "--selector=app=orders", "--grace-period=1")
-    case.start_users()
-    case.init()
+    case.source.kubectl("delete", "pods", f"--namespace={name}", f"--selector=app={name}", "--grace-period=1")
+    case.source.wait_for_workloads(name)
 
 
 @pytest.fixture
@@ -66,8 +65,8 @@ def in_primary(cluster, *command):
     return cluster.kubectl("exec", "--namespace=orders", cluster.get(CLUSTER)["status"]["currentPrimary"], "--container=postgres", "--", *command)
 
 
-def volume(cluster):
-    return cluster.get(CLAIM)["spec"]["volumeName"]
+def volume(cluster, app="orders"):
+    return cluster.get(f"/api/v1/namespaces/{app}/persistentvolumeclaims/{app}-db-1")["spec"]["volumeName"]
 
 
 @pytest.mark.usefixtures("flux")
@@ -100,26 +99,30 @@ def test_cloudnative_pg_moves_and_comes_back_by_replication(case):
     wait_for_instances(case.source)
 
 
-@pytest.mark.usefixtures("orders")
+@in_home("cloudnative-pg", partial(deploy_orders_as, "quotes"))
+@pytest.mark.usefixtures("postgres_operator")
 def test_app_returns_by_itself_if_the_promoted_cluster_never_starts(case):
     def cordon(question):
-        assert ", database orders-db " in question
+        assert ", database quotes-db " in question
         case.target.kubectl("cordon", "cellar")
         return "y"
 
-    kept = volume(case.source)
-    case.migrate("advance app orders --to prepared -y")
-    case.edit("apps.yaml", {"apps": {"orders": {"outage": "2m"}}})
+    kept = volume(case.source, "quotes")
+    case.migrate("advance app quotes --to prepared -y")
+    case.edit("apps.yaml", {"apps": {"quotes": {"outage": "2m"}}})
     try:
-        assert "Pods ready" in case.migrate("advance app orders --to protected", answer=cordon, status=6)
+        assert "Pods ready" in case.migrate("advance app quotes --to protected", answer=cordon, status=6)
     finally:
         case.target.kubectl("uncordon", "cellar")
-    assert (case.served_by(ORDERS), volume(case.source)) == ("attic", kept)
+    assert (case.served_by("http://quotes.home.arpa/"), volume(case.source, "quotes")) == ("attic", kept)
     assert case.faults() == []
-    case.migrate("rollback app orders --to planned -y")  # it needs no waiver, because Talos has no write of its own
+    case.migrate("rollback app quotes --to planned -y")  # it needs no waiver, because Talos has no write of its own
+    case.edit("apps.yaml", {"apps": {"quotes": {"called": False}}})  # the next test cuts the link that a stand-in would need
 
 
-@pytest.mark.usefixtures("orders")
+@pytest.mark.ends_home
+@in_home("cloudnative-pg", partial(deploy_orders_as, "orders"))
+@pytest.mark.usefixtures("postgres_operator")
 def test_rollback_empties_k3s_only_while_talos_has_the_database(case):
     def cut_the_link(_question):
         case.source.kubectl("scale", "--namespace=pm-entrance", "deployment/pm-entrance", "--replicas=0")
@@ -158,7 +161,6 @@ def deployment_of(pad):
     return deployment
 
 
-@pytest.fixture
 def operator_of_pads(case):
     """It reverts any change of the replicas, as operators do."""
     stop = threading.Event()
@@ -175,17 +177,17 @@ def operator_of_pads(case):
         cluster.kubectl("wait", "--for=condition=Established", "crd/pads.home.example")
     thread = threading.Thread(target=reconcile)
     thread.start()
-    yield
-    stop.set()
-    thread.join()
+    case.cleanups.callback(thread.join)
+    case.cleanups.callback(stop.set)
 
 
-@pytest.mark.usefixtures("operator_of_pads")
-def test_workload_of_any_operator_moves_when_the_plan_says_how_it_is_stopped(case):
-    case.source.kubectl("apply", f"--filename={CASES / 'pad.yaml'}")
+def deploy_pad(case):
+    case.apply("pad.yaml")
     wait_for("the Deployment of the operator", lambda: case.source.workloads("pad"))
-    case.start_users()
-    case.init()
+
+
+@in_home("servers", operator_of_pads, deploy_pad)
+def test_workload_of_any_operator_moves_when_the_plan_says_how_it_is_stopped(case):
     assert "stop: {Pad.home.example:" in case.migrate("advance app pad -y", status=3)
     case.edit("apps.yaml", {"apps": {"pad": {"stop": {"Pad.home.example": {"spec.parked": True}}}}})
     assert "can start only while the registry answers" in case.migrate("advance app pad --to protected -y")  # starts-need-no-registry

@@ -18,11 +18,15 @@ from tests.e2e.judge.announcements import Announcements
 from tests.e2e.judge.outsiders import Outsider
 from tests.e2e.judge.users import User
 from tests.e2e.operating import PLAN_NAME
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import cilium, control_groups
 from tests.e2e.site.network import kernel_settings, run
 from tests.e2e.site.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(cilium.NETWORK != "cilium", reason="the shared Talos cluster has kube-proxy")
+
+EXTERNAL_ADDRESS = "192.168.1.240"
+BLOG_SERVICE = "/api/v1/namespaces/blog/services/blog"
 
 
 def attached_programs(control_group):
@@ -75,23 +79,25 @@ def test_a_connection_from_outside_lasts_only_while_a_service_selects_its_pod(ca
         assert not is_answered(second, 3)
 
 
+def blog_with_an_external_address(case):
+    case.apply("blog.yaml")
+    case.source.patch(BLOG_SERVICE, {"spec": {"externalIPs": [EXTERNAL_ADDRESS]}})
+
+
+@pytest.mark.ends_home
+@in_home("pool", blog_with_an_external_address, users=False)
 def test_preflight_names_an_external_address_that_cilium_would_announce(case, guest, request):
-    address, service = "192.168.1.240", "/api/v1/namespaces/blog/services/blog"
-    case.deploy("blog.yaml")
-    case.stop_users()
-    case.source.patch(service, {"spec": {"externalIPs": [address]}})
     _pool, policy = yaml.safe_load_all((programs.REPOSITORY / "talos" / "load-balancer.yaml").read_text())
     case.target.kubectl("create", "--filename=-", stdin=json.dumps(policy))
     request.addfinalizer(partial(case.target.kubectl, "delete", "ciliuml2announcementpolicy", "all"))
-    case.init()
     assert "external IP" not in case.migrate("preflight app blog")
     case.target.patch("/apis/cilium.io/v2alpha1/ciliuml2announcementpolicies/all", {"spec": {"externalIPs": True}})
-    assert f"may announce the external IP {address} (Service blog/blog)" in case.migrate("preflight app blog")
+    assert f"may announce the external IP {EXTERNAL_ADDRESS} (Service blog/blog)" in case.migrate("preflight app blog")
 
     case.target.kubectl("apply", f"--filename={CASES / 'blog.yaml'}")
-    case.target.patch(service, {"spec": {"externalIPs": [address]}})
-    with closing(Announcements(guest, [case.target.machine], [address])) as announcements:
-        assert wait_for("an answer by ARP", lambda: announcements.turns[address]) == ["cellar"]
+    case.target.patch(BLOG_SERVICE, {"spec": {"externalIPs": [EXTERNAL_ADDRESS]}})
+    with closing(Announcements(guest, [case.target.machine], [EXTERNAL_ADDRESS])) as announcements:
+        assert wait_for("an answer by ARP", lambda: announcements.turns[EXTERNAL_ADDRESS]) == ["cellar"]
 
 
 def advance_until(case, is_reached):

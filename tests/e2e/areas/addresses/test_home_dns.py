@@ -14,6 +14,7 @@ import yaml
 from tests.e2e.case import CASES
 from tests.e2e.judge import announced_downtimes
 from tests.e2e.operating import PLAN_NAME
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import load_balancers, platforms
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import Repeated, wait_for
@@ -66,14 +67,13 @@ class Client:
         return [sent for sent in self.failed if not any(start <= sent <= end for start, end in downtimes)]
 
 
-@pytest.fixture(scope="module")
-def pool_on_talos(clusters):
-    with load_balancers.running({clusters[1]: ("192.168.1.64/29", "192.168.1.64")}):
-        yield
+def pool_on_talos(case):
+    case.cleanups.enter_context(load_balancers.running({case.target: ("192.168.1.64/29", "192.168.1.64")}))
 
 
 @pytest.fixture
-def stack(case, pool_on_talos):
+def stack(case):
+    """It ends before the case does."""
     with ExitStack() as stack:
         yield stack
 
@@ -134,6 +134,7 @@ def refuse_a_name_for_the_api_server(case):
 
 
 def test_dns_of_the_home_fails_only_within_its_downtimes(case, stack, guest):
+    pool_on_talos(case)
     services = ("dnsmasq/dns-tcp", "dnsmasq/dns-udp")
     case.source.kubectl("apply", f"--filename={CASES / 'apps' / 'dnsmasq.yaml'}")
     case.source.wait_for_workloads("dnsmasq")
@@ -194,6 +195,7 @@ def guard_with_a_silent_resolver(case):
 
 
 def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_lost_name(case, stack, guest):
+    pool_on_talos(case)
     case.deploy("dns-server-of-the-house.yaml", "notes.yaml")
     case.stop_users()  # they would miss their names in the downtime
     use_name_server(case, stack, K3S)
@@ -224,9 +226,9 @@ def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_los
     assert client.failures_outside(announced_downtimes(case.json("history"))["adfree"]) == []
 
 
+@in_home("pool", pool_on_talos, "dns-server-with-two-services.yaml", "udp-without-data.yaml")
 def test_services_share_an_address_and_a_client_with_one_port_follows_as_a_vpn_does(case, stack, guest):
-    case.deploy("dns-server-with-two-services.yaml", "udp-without-data.yaml")
-    case.init()
+    """It has to be the first test of its home, because it expects that nothing forwards UDP at its end."""
     ports = {"filter": 53, "lobby": 7777}
     for app in ports:
         case.migrate(f"advance app {app} --to prepared -y")
@@ -250,16 +252,20 @@ def test_services_share_an_address_and_a_client_with_one_port_follows_as_a_vpn_d
         case.migrate(f"rollback app {app} --to planned -y")
     for cluster in case.clusters:
         assert not re.findall(r"\S*(?:pm-udp|pm-forwarded)\S*", cluster.kubectl("get", "services,endpointslices", "-A", "--output=yaml"))
+    wait_for("the end of the namespaces", lambda: "Terminating" not in case.target.kubectl("get", "namespaces"))
 
 
-def test_what_cannot_be_forwarded_blocks_until_the_plan_accepts_it(case):
-    namespace, deployment, lobby = yaml.safe_load_all((CASES / "udp-without-data.yaml").read_text())
+def app_without_node_ports(case):
+    manifest = (CASES / "udp-without-data.yaml").read_text().replace("lobby", "arena").replace("7777", "7778").replace("7780", "7781")
+    namespace, deployment, arena = yaml.safe_load_all(manifest)
     deployment["spec"]["template"]["spec"]["containers"][0]["ports"] = [{"containerPort": 8080, "hostPort": 7790}]
-    lobby["spec"]["allocateLoadBalancerNodePorts"] = False
-    case.source.kubectl("apply", "--filename=-", stdin=yaml.safe_dump_all([namespace, deployment, lobby]))
-    case.source.wait_for_workloads("lobby")
-    case.init(lobby={"method": "singleton"})
-    assert set(case.blocking_checks("app lobby")) == {"app-needs-no-host-port", "app-needs-no-udp-relay"}
-    assert sorted(case.accept_losses(case.last_output)) == ["app/lobby:host-ports", "app/lobby:udp-clients"]
-    for command in ("advance app lobby --to protected", "rollback app lobby"):
-        assert f"K3s no longer answers UDP at {K3S}:7777" in case.migrate(command, answer=agree)
+    arena["spec"]["allocateLoadBalancerNodePorts"] = False
+    case.source.kubectl("apply", "--filename=-", stdin=yaml.safe_dump_all([namespace, deployment, arena]))
+
+
+@in_home("pool", pool_on_talos, app_without_node_ports, users=False, decisions={"arena": {"method": "singleton"}})
+def test_what_cannot_be_forwarded_blocks_until_the_plan_accepts_it(case):
+    assert set(case.blocking_checks("app arena")) == {"app-needs-no-host-port", "app-needs-no-udp-relay"}
+    assert sorted(case.accept_losses(case.last_output)) == ["app/arena:host-ports", "app/arena:udp-clients"]
+    for command in ("advance app arena --to protected", "rollback app arena"):
+        assert f"K3s no longer answers UDP at {K3S}:7778" in case.migrate(command, answer=agree)

@@ -29,7 +29,7 @@ def test_private_service_stays_private(case):
     case.deploy("beacon.yaml")
     case.source.kubectl("apply", "--filename=-", stdin=json.dumps(service("beacon", "private", selector={"app": "beacon"}, ports=PORTS, **PRIVATE)))
     case.source.patch(f"{PATH}/status", {"status": {"loadBalancer": {"ingress": [{"ip": "100.64.0.9"}]}}})
-    case.init(trials=True)
+    case.init_as_written()
 
     # Earlier releases made the copy without its class.
     case.migrate("advance app beacon --to prepared -y")

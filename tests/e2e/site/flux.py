@@ -118,12 +118,17 @@ class Flux:
         self._clusters = (source, target)
         for cluster in self._clusters:
             platforms.install(cluster, ["flux"])
-        self.git = Git(site, self._clusters, {f"apps/{name}/app.yaml": manifest for name, manifest in (apps or {}).items()})
+        self.git = Git(site, self._clusters, {})
         if apps:
-            self.git.commit({f"k3s/{name}.yaml": KUSTOMIZATION.format(name=name, path=f"./apps/{name}") for name in apps})
-            for cluster in self._clusters:
-                cluster.kubectl("apply", "--filename=-", stdin=GIT_REPOSITORY)
-            source.kubectl("apply", "--filename=-", stdin=KUSTOMIZATION.format(name="flux-system", path="./k3s"))
+            self.deploy(apps)
+
+    def deploy(self, apps):
+        """Adds apps to Git, each with its Kustomization."""
+        manifests = {f"apps/{name}/app.yaml": manifest for name, manifest in apps.items()}
+        self.git.commit(manifests | {f"k3s/{name}.yaml": KUSTOMIZATION.format(name=name, path=f"./apps/{name}") for name in apps})
+        for cluster in self._clusters:
+            cluster.kubectl("apply", "--filename=-", stdin=GIT_REPOSITORY)
+        self._clusters[0].kubectl("apply", "--filename=-", stdin=KUSTOMIZATION.format(name="flux-system", path="./k3s"))
 
     def remove(self):
         """Deletes the custom resources while the controller can still remove their finalizers."""

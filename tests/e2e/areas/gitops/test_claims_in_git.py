@@ -6,16 +6,17 @@ import re
 import pytest
 import yaml
 
-from tests.e2e import programs
-from tests.e2e.areas.rollbacks.test_vaultwarden import BACKUP, backups, snapshots
+from tests.e2e.areas.gitops.parts import platform
+from tests.e2e.areas.rollbacks.test_vaultwarden import BACKUP, snapshots
 from tests.e2e.case import CASES
 from tests.e2e.operating import PLAN_NAME
+from tests.e2e.releases import helm
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import volsync
 from tests.e2e.site.flux import API, Flux, is_ready
-from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
 
-__all__ = ["backups"]
+ICONS = f"{volsync.API}/namespaces/vaultwarden/replicationsources/icons"
 CLAIMS, VOLUMES = "/api/v1/namespaces/notes/persistentvolumeclaims", "/api/v1/persistentvolumes"
 RESTORE = {"apiGroup": "volsync.backube", "kind": "ReplicationDestination", "name": "restore"}
 #: What Git says of each claim of the app, besides its size. The plan enlarges `larger`.
@@ -72,22 +73,26 @@ def with_claims(app, specs):
     return manifests | {name: claim(app, name, **spec) for name, spec in specs.items()}
 
 
-def policies(cluster):
-    volumes = (volume["spec"] for volume in cluster.get(VOLUMES)["items"])
-    return {spec["claimRef"]["name"]: spec["persistentVolumeReclaimPolicy"] for spec in volumes if "claimRef" in spec}
+def policies(cluster, namespace=None):
+    volumes = (volume["spec"] for volume in cluster.get(VOLUMES)["items"] if "claimRef" in volume["spec"])
+    return {spec["claimRef"]["name"]: spec["persistentVolumeReclaimPolicy"] for spec in volumes if namespace in (None, spec["claimRef"]["namespace"])}
+
+
+def class_of_k3s(case):
+    case.source.kubectl("apply", "--filename=-", stdin=TWO_COPIES)
+    case.cleanups.callback(case.source.kubectl, "delete", "storageclass/two-copies")
 
 
 @pytest.fixture
-def two_copies(case):
-    """A StorageClass that only K3s has."""
-    case.source.kubectl("apply", "--filename=-", stdin=TWO_COPIES)
+def removes_class_from_talos(case):
+    """Each test begins with a Talos that lacks the StorageClass."""
     yield
-    for cluster in case.clusters:
-        cluster.kubectl("delete", "storageclass/two-copies", "--ignore-not-found")
+    case.target.kubectl("delete", "storageclass/two-copies", "--ignore-not-found")
 
 
 @pytest.fixture
 def flux(case):
+    class_of_k3s(case)
     flux = Flux(case.site, case.source, case.target, {"notes": f"{yaml.safe_dump_all(with_claims('notes', IN_GIT).values())}---{BY_HAND}"})
     flux.git.commit({"k3s/notes.yaml": flux.git.files["k3s/notes.yaml"].replace("prune: true", "prune: true, force: true, wait: true")})
     wait_for("Flux on K3s", lambda: is_ready(found := case.source.get(f"{API}/notes")) and found["spec"].get("force"))
@@ -95,7 +100,7 @@ def flux(case):
     flux.remove()
 
 
-@pytest.mark.usefixtures("two_copies", "flux")
+@pytest.mark.usefixtures("removes_class_from_talos", "flux")
 def test_no_controller_destroys_a_copied_claim(case):
     talos = case.target
     case.start_users()
@@ -138,22 +143,24 @@ def test_no_controller_destroys_a_copied_claim(case):
     assert policies(talos) == dict.fromkeys(IN_GIT, "Delete") | {"larger": "Retain"}
 
 
-@pytest.mark.usefixtures("two_copies")
-def test_usual_setups_of_volsync(case, backups):
+def usual_setups_of_volsync(case):
     """The app has had one backup, a cache with its own class, a private folder, a ReplicationDestination, and a claim with the mover rclone."""
     manifests = with_claims("vaultwarden", {"vaultwarden": {"dataSourceRef": RESTORE}, "icons": {}})
     manifests["Namespace"]["metadata"]["annotations"] = {volsync.PRIVILEGED: "true"}
     manifests["ReplicationSource"]["spec"]["restic"]["cacheStorageClassName"] = "two-copies"
     case.source.kubectl("apply", "--filename=-", stdin=f"{yaml.safe_dump_all(manifests.values())}---{MORE_OF_VOLSYNC}")
     case.target.kubectl("create", "namespace", "vaultwarden")
-    case.start_users()
+    case.source.wait_for_workloads("vaultwarden")
     private = "import os; os.mkdir('/data/private', 0o700); os.chown('/data/private', 1000, 1000)"
     case.source.kubectl("exec", "--namespace=vaultwarden", "deployment/vaultwarden", "--", "python3", "-c", private)
-    icons = f"{BACKUP.rpartition('/')[0]}/icons"
-    for backup in (BACKUP, icons):
-        backups.wait_for_backup(backup)
+    for backup in (BACKUP, ICONS):
+        case.backups.wait_for_backup(backup)
     wait_for("the claim of the restore", lambda: "volsync-restore-dest" in policies(case.source))
-    case.init()
+
+
+@in_home("git", platform, class_of_k3s, usual_setups_of_volsync)
+@pytest.mark.usefixtures("removes_class_from_talos")
+def test_usual_setups_of_volsync(case):
     assert not [file.name for file in (case.folder / "phases").glob("*.yaml") if "volsync-restore-dest" in file.read_text()]
 
     refusal = case.migrate("preflight app vaultwarden", status=3)
@@ -162,29 +169,29 @@ def test_usual_setups_of_volsync(case, backups):
     case.target.kubectl("apply", "--filename=-", stdin=TWO_COPIES)
     assert "vaultwarden/icons does not use restic" in case.migrate("advance app vaultwarden --to protected -y")
     assert len(snapshots("vaultwarden-talos")) == 1
-    assert ["manual" in cluster.get(icons)["spec"]["trigger"] for cluster in case.clusters] == [True, False]
+    assert ["manual" in cluster.get(ICONS)["spec"]["trigger"] for cluster in case.clusters] == [True, False]
     assert "volsync-restore-dest" not in policies(case.target)
     assert case.faults() == []
 
 
-@pytest.mark.usefixtures("two_copies")
-def test_claim_of_a_chart_is_refused_until_its_copy_can_be_equal(case, tmp_path):
-    def helm(cluster, *words):
-        run(programs.find("helm"), *words, "notes", tmp_path, "--namespace=notes", f"--kubeconfig={cluster.kubeconfig}")
-
+def chart_of_ledger(case):
     manifests = with_claims("notes", {"notes": {"storageClassName": "two-copies"}, "equal": {}})
     del manifests["Namespace"]
-    (tmp_path / "templates").mkdir()
-    (tmp_path / "templates" / "all.yaml").write_text(yaml.safe_dump_all(manifests.values()))
-    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: notes, version: 1.0.0}")
-    helm(case.source, "install", "--create-namespace")
-    case.start_users()
-    case.init()
-    assert re.findall(r"could not apply claim (\S+)", case.migrate("advance app notes -y", status=3))[-1:] == ["notes/notes"]
-    assert not policies(case.target)
+    chart = case.folder.parent / "ledger"
+    (chart / "templates").mkdir(parents=True)
+    (chart / "templates" / "all.yaml").write_text(yaml.safe_dump_all(manifests.values()).replace("notes", "ledger"))
+    (chart / "Chart.yaml").write_text("{apiVersion: v2, name: ledger, version: 1.0.0}")
+    helm(case.source, "install", "ledger", chart, "--namespace=ledger", "--create-namespace")
+
+
+@in_home("git", class_of_k3s, chart_of_ledger)
+@pytest.mark.usefixtures("removes_class_from_talos")
+def test_claim_of_a_chart_is_refused_until_its_copy_can_be_equal(case):
+    assert re.findall(r"could not apply claim (\S+)", case.migrate("advance app ledger -y", status=3))[-1:] == ["ledger/ledger"]
+    assert not policies(case.target, "ledger")
 
     case.target.kubectl("apply", "--filename=-", stdin=TWO_COPIES)
-    case.migrate("advance app notes --to protected -y")
+    case.migrate("advance app ledger --to protected -y")
     assert case.faults() == []
-    helm(case.target, "upgrade")
-    assert policies(case.target) == {"notes": "Retain", "equal": "Retain"}
+    helm(case.target, "upgrade", "ledger", case.folder.parent / "ledger", "--namespace=ledger")
+    assert policies(case.target, "ledger") == {"ledger": "Retain", "equal": "Retain"}

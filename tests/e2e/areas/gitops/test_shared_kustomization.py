@@ -5,47 +5,23 @@ import json
 import pytest
 import yaml
 
+from tests.e2e.areas.gitops.parts import InGit, define_people, platform
 from tests.e2e.case import CASES
-from tests.e2e.site.flux import API, Flux
+from tests.e2e.shared_home import in_home
+from tests.e2e.site.flux import API
 from tests.e2e.site.node import file_server
 from tests.e2e.site.waiting import wait_for
 
 BLOCKED = 3
-#: Its plural cannot be guessed from its kind.
-PEOPLE = """\
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: people.home.example}
-spec:
-  group: home.example
-  names: {kind: Person, plural: people}
-  scope: Namespaced
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
-"""
 PERSON = "/apis/home.example/v1/namespaces/house/people/todo"
 SECRET = "/api/v1/namespaces/house/secrets/common"
 
 
-def define_people(cluster):
-    cluster.kubectl("apply", "--filename=-", stdin=PEOPLE)
-    cluster.kubectl("wait", "--for=condition=Established", "crd/people.home.example")
-
-
-@pytest.fixture
-def flux(case):
+def share_of_photos(case):
     (file_server(case.source) / "originals").mkdir(parents=True, exist_ok=True)
-    define_people(case.source)
-    flux = Flux(case.site, case.source, case.target, {"house": (CASES / "house.yaml").read_text()})
-    try:
-        wait_for("Flux on K3s", lambda: is_applied(case.source))
-        case.start_users()
-        case.init()
-        yield flux
-    finally:
-        case.stop_users()
-        flux.remove()
-        for cluster in case.clusters:
-            cluster.kubectl("delete", "--ignore-not-found", "--filename=-", stdin=PEOPLE)
+
+
+pytestmark = in_home("git", platform, share_of_photos, InGit("house", (CASES / "house.yaml").read_text()))
 
 
 def is_applied(cluster):
@@ -69,7 +45,6 @@ def delete_a_pod_and_await_its_successor(cluster, app):
     wait_for(f"a new Pod of {app}", lambda: ready_pods(cluster, app) - before)
 
 
-@pytest.mark.usefixtures("flux")
 def test_apps_of_one_kustomization_move_and_roll_back_in_mixed_order(case):
     assert yaml.safe_load((case.folder / "phases" / "migration.yaml").read_text())["copy-kinds"] == ["Person.home.example"]
     refusal = case.migrate("advance app todo -y", status=BLOCKED)
@@ -110,8 +85,9 @@ def test_apps_of_one_kustomization_move_and_roll_back_in_mixed_order(case):
     assert case.faults() == []
 
 
-@pytest.mark.usefixtures("flux")
+@pytest.mark.ends_home
 def test_flux_resumes_on_talos_with_the_last_commit(case):
+    """The other test of these apps leaves them `planned`."""
     define_people(case.target)
     for app in ("todo", "photos"):
         case.migrate(f"advance app {app} --to protected -y")

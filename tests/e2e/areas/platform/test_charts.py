@@ -7,6 +7,7 @@ from http.server import SimpleHTTPRequestHandler
 
 from tests.e2e import programs
 from tests.e2e.case import CASES
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.network import COMPUTER, run
 
 TARGET = ["--namespace", "greeting", "--kube-context", "{target}"]
@@ -18,13 +19,11 @@ TASK = {
 }
 
 
+@in_home("tasks", "blog.yaml", users=False)
 def test_chart_is_installed_from_its_download_and_a_failed_release_is_not_done(case, tmp_path):
     helm, repository = programs.find("helm"), tmp_path / "repository"
     repository.mkdir()
     server = case.site.serve(8879, partial(SimpleHTTPRequestHandler, directory=repository))
-    case.deploy("blog.yaml")
-    case.stop_users()
-    case.init()
     case.edit("0-ready.yaml", {"do": [{"task": "download-charts"}, TASK]})
 
     def advance(task, status, **values):

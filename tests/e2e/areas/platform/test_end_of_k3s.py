@@ -7,8 +7,11 @@ import yaml
 
 from tests.e2e.case import CASES
 from tests.e2e.judge.users import ask
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import platforms
 from tests.e2e.site.waiting import wait_for
+
+pytestmark = in_home("committed", "blog.yaml", users=False)
 
 UI = (CASES / "blog.yaml").read_text().replace("example/blog", "example/longhornio/longhorn-ui").replace("blog", "disks")
 ROUTE_OF_TRAEFIK = """
@@ -19,15 +22,13 @@ spec: {routes: [{kind: Rule, match: "Host(`volumes.home.arpa`)", services: [{nam
 """
 
 
-@pytest.fixture(scope="module")
-def moved(open_case):
-    with open_case() as case:
-        case.deploy("blog.yaml")
-        case.init()
-        for state in ("protected", "committed"):
-            case.migrate(f"advance app blog --to {state} -y")
+@pytest.fixture
+def moved(case):
+    """The first test moves the only app of the home."""
+    if case.reports.apps().get("blog", {}).get("state") != "committed":
+        case.migrate("advance app blog --to committed -y")
         case.site.set_address("blog.home.arpa", case.target.machine.address)
-        yield case
+    return case
 
 
 def serve(cluster, manifests, host):

@@ -12,11 +12,13 @@ from tests.e2e.case import CASES
 from tests.e2e.judge import Outage, unexcused
 from tests.e2e.judge.users import Answer, ask
 from tests.e2e.judge.witness import _writers_of
+from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 
+@in_home("tasks", "notes.yaml")
+@pytest.mark.ends_home
 def test_judge_notices_each_fault(case):
-    case.deploy("notes.yaml")
     judge, source, target, url = case.judge, case.source, case.target, "http://notes.home.arpa/"
     assert case.faults() == []
 
@@ -75,7 +77,7 @@ def test_process_with_a_volume_is_a_writer_unless_it_creates_its_container_or_de
 def test_judge_notices_a_status_and_a_guard_that_users_contradict(case, tmp_path):
     """A script in front of `migrate` falsifies one of the two commands."""
     case.deploy("notes.yaml")
-    case.init()
+    case.init_as_written()
     case.migrate("advance app notes --to protected -y")
     assert case.faults() == []
     real, script = shutil.which("migrate", path=case.environment["PATH"]), tmp_path / "migrate"

@@ -10,6 +10,7 @@ import yaml
 from tests.e2e.case import CASES
 from tests.e2e.operating import PLAN_NAME
 from tests.e2e.releases import CUSTOM_DNS, helm, stopped_chart
+from tests.e2e.shared_home import in_home
 from tests.e2e.site import charts
 from tests.e2e.site.waiting import wait_for
 
@@ -94,11 +95,15 @@ def test_talos_gets_the_values_and_settings_of_k3s(case, chart):
     assert "canary-in-a" not in "".join(screens)
 
 
-@pytest.mark.usefixtures("chart")
-def test_corefile_that_coredns_refuses_is_shown_and_can_be_corrected(case):
+def misspelt_dns(case):
+    case.cleanups.callback(case.target.patch, COREFILE, {"data": case.target.get(COREFILE)["data"]})
+    for cluster in case.clusters:
+        case.cleanups.callback(cluster.kubectl, "delete", "--ignore-not-found", "--namespace=kube-system", "configmap/coredns-custom")
     case.source.kubectl("apply", "--filename=-", stdin=CUSTOM_DNS.replace("hosts {", "hostz {"))
-    case.deploy("blog.yaml")
-    case.init()
+
+
+@in_home("tasks", misspelt_dns, "blog.yaml")
+def test_corefile_that_coredns_refuses_is_shown_and_can_be_corrected(case):
     refusal = " ".join(case.migrate("advance task copy-platform-settings", answer=agree, status=6).split())
     for words in ("Unknown directive 'hostz'", "edit configmap coredns", "out of `copies`", "The new Corefile stays"):
         assert words in refusal

@@ -1,10 +1,14 @@
 """A case whose own machines become real Talos machines, with an operator who does to them what `migrate` asks."""
 
+import os
 import re
 import shutil
 from copy import deepcopy
+from unittest import mock
 
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
+from portkey_migrate.journal.writer import Journal
+from portkey_migrate.systems.local.real import RealClock, RealIds
 from tests.e2e import programs
 from tests.e2e.case import Case
 from tests.e2e.operating import PLAN_NAME
@@ -44,8 +48,8 @@ class Home(Case):
         self.target.nodes.append(self.talos[machine.name])
         wait_for(f"the node {machine.name}", lambda: self.source.kubectl("wait", "--for=condition=Ready", f"node/{machine.name}"))
 
-    def write_plan(self, options=""):
-        """Runs `migrate init`, and decides what it leaves open about the new cluster."""
+    def write_plan(self, options="", *, apps_as_written=False):
+        """Runs `migrate init`, and decides what it leaves open about the new cluster. Without `apps_as_written`, the soak takes a second."""
         self.migrate(f"init --source-context {self.source.name} {options}")
         shutil.copy(PATCH, self.folder / "talos")
         settings = self.folder / "phases" / "migration.yaml"
@@ -53,7 +57,10 @@ class Home(Case):
         machines = {"patches": [f"talos/{PATCH.name}"]}
         target = {"vip": VIP, "takes-over-vip": K3S_ADDRESS, "kubernetes": f"v{programs.KUBERNETES}", "machines": machines}
         self.edit("migration.yaml", {"target": target})
-        self.edit("apps.yaml", {"defaults": {"soak": "1s", "outage": "10m"}})
+        if apps_as_written:
+            self.keep_apps_as_written()
+        else:
+            self.edit("apps.yaml", {"defaults": {"soak": "1s", "outage": "10m"}})
         self._charts = charts.serve(self.site, self.folder.parent / "charts", charts.use_in_plan(self.folder))
 
     def stop_charts(self):
@@ -104,6 +111,14 @@ class Home(Case):
     def _change_dns(self, instructions):
         for name, address in re.findall(r"(\S+) from [\d.]+ to (\d+(?:\.\d+){3})", instructions):
             self.site.set_address(name, address)
+
+    def let_soaks_pass(self):
+        """Stands for two days of waiting: in the journal, each soak that has begun gets an end in the past."""
+        as_operator = mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.home / ".local/state"))  # it has the key of the journal's seal
+        with as_operator, Journal.open(self.folder / "state", world="real", clock=RealClock(), ids=RealIds()) as journal:
+            for subject in journal.subjects():
+                if subject.soak_until:
+                    journal.set_state(subject.id, subject.state, subject.gate, soak_until=subject.since)
 
     def phases_are_closed(self):
         return {phase["state"] for phase in self.json("status")["phases"]} == {"closed"}

@@ -109,7 +109,7 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     chart = stopped_chart(tmp_path, "metrics-server", "registry.k8s.io/metrics-server/metrics-server:v0.8.0")
     helm(home.source, "install", "metrics", chart, "--namespace=kube-system", "--set=args={--v=2}")
     home.source.kubectl("apply", "--filename=-", stdin=CUSTOM_DNS)
-    home.write_plan("--strategy all-at-once")
+    home.write_plan("--strategy all-at-once", apps_as_written=True)
     home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{REST_SERVER}/home"}})
     home.migrate("doctor")
     assert_that_preflight_names_what_talos_would_lack(home, home.hosts[machine.name])
@@ -123,7 +123,9 @@ def test_one_machine_moves_in_one_evening_and_no_write_is_lost(spare_machine, ho
     home.stop_charts()  # the evening needs only the charts that were downloaded before it
     kubeconfig = home.do("advance").partition("kubectl reaches Talos with --kubeconfig ")[2].split()[0]
     assert machine.name in home.target.kubectl(f"--kubeconfig={kubeconfig}", "get", "nodes")
-    wait_for("the end of the soak, and of the plan", lambda: home.phases_are_closed() or not home.migrate("advance"))
+    assert not home.phases_are_closed()
+    home.let_soaks_pass()
+    wait_for("the end of the plan", lambda: home.phases_are_closed() or not home.migrate("advance"))
 
     target = home.target
     assert home.faults() == []

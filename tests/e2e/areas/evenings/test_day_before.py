@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e import test_all_at_once
+from tests.e2e.areas.evenings import test_all_at_once
 from tests.e2e.areas.workloads.test_ordinary_apps import download, import_image
 from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.waiting import wait_for

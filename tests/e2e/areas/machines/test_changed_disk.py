@@ -13,7 +13,7 @@ def home(tmp_path, installed, site, machine):
     site.computer.start("rest-server", ["rclone", "serve", "restic", "--config=", "--addr", f"{COMPUTER}:8000", tmp_path / "exports"])
     try:
         home.deploy("notes.yaml")
-        home.write_plan("--strategy all-at-once")
+        home.write_plan("--strategy all-at-once", apps_as_written=True)
         home.edit("migration.yaml", {"all-at-once": {"exports": f"rest:http://{COMPUTER}:8000/home"}})
         yield home
     finally:

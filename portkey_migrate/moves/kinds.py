@@ -19,6 +19,7 @@ from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.errors import Blocked, UnknownName
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Recipe
 from portkey_migrate.core.model import (
     NEW_NODE,
@@ -175,7 +176,7 @@ class Nodes(Kind[NodeInventory]):
             return NodeInventory(entry.name, entry.new["ip"], host=entry.new["host"])
         node = context.get(Ref("source", "Node", "", entry.name)).object
         if node is None:
-            raise Blocked(f"K3s has no node {entry.name}", hint="migrate lint")
+            raise Blocked(f"K3s has no node {entry.name}", fix=Fix("correct `nodes` in phases/migration.yaml"), hint="migrate preflight")
         labels = labels_of(node)
         vm = proxmox_of(context).vm(entry.vm) if entry.vm else {}
         return NodeInventory(

@@ -54,15 +54,16 @@ def show(error: MigrateError, arguments: Sequence[str]) -> int:
 
     from portkey_migrate.commands.cli import journal_status, printing
     from portkey_migrate.commands.report.failures import Failure
-    from portkey_migrate.core.errors import JournalUnusable
+    from portkey_migrate.core.errors import JournalUnusable, PlanInvalid
     from portkey_migrate.core.hints import Hint
 
     sys.stdout.flush()
     if not isinstance(error, JournalUnusable):  # such a journal cannot be trusted, and reading it would leave files beside it
         error.down = journal_status.down_apps(_option_value(arguments, "-C"), _option_value(arguments, "--state"), utc="--utc" in arguments)
-    if "lint" in arguments and error.hint == "migrate lint":
-        error.hint = Hint("migrate lint", "after you have edited the plan")
-    failure = Failure(error, every_fault="lint" in arguments, tz=UTC if "--utc" in arguments else None, with_logs=sys.stderr.isatty())
+    listing = next((verb for verb in ("lint", "preflight") if verb in arguments), "")  # these list all faults of a plan
+    if listing and isinstance(error, PlanInvalid) and error.faults:
+        error.hint = Hint(f"migrate {listing}", "after you have edited the plan")
+    failure = Failure(error, every_fault=bool(listing), tz=UTC if "--utc" in arguments else None, with_logs=sys.stderr.isatty())
     printing.notice(failure)
     if wants_json(arguments):
         printing.result(failure, "json")

@@ -36,6 +36,15 @@ class Doctor(NamedTuple):
             ],
         }
 
+    def short_blocks(self) -> list[Block]:
+        """A line and the remedy for each finding, without the table."""
+        out: list[Block] = []
+        for finding in self.findings:
+            out.append(Line(f"{finding.topic}: {finding.result.message}", prefix=f"{_SHOWN[finding.result.verdict][0]} "))
+            for n, line in enumerate(finding.result.fixes):
+                out += fixes.blocks(line, "fix " if n == 0 else "    ")
+        return out
+
     def blocks(self, *, wide: bool) -> list[Block]:
         rows = tuple((*_SHOWN[one.result.verdict], one.topic, one.result.message) for one in self.findings)
         columns = (MARK_COLUMN, Column("RESULT"), Column("TOPIC"), Column("DETAILS", folds=True, below=True))

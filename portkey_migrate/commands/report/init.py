@@ -78,9 +78,9 @@ class InitPage(NamedTuple):
 
     def _next(self) -> Command:
         if self.result.undecided:
-            return Command("migrate lint", f"lists {count(self.result.undecided, 'value')} for you to decide")
+            return Command("migrate preflight", f"lists {count(self.result.undecided, 'value')} for you to decide")
         if self.result.faults:
-            return Command("migrate lint", "lists all faults")
+            return Command("migrate preflight", "lists all faults")
         return Command("migrate preflight", "runs the checks; changes nothing")
 
     def _changes(self) -> list[Block]:

@@ -88,7 +88,7 @@ class InventoryPage(NamedTuple):
             what = ", ".join(count(open_[role], role) for role in _ROLES if open_[role])
             yield Line(f"Unassigned: {what}. K3s cannot end until the plan names each in `select` of an app or in `leave-behind`.", prefix="! ")
         if undecided := self.content["undecided"]:
-            yield Command("migrate lint", f"lists {count(len(undecided), 'value')} for you to decide")
+            yield Command("migrate preflight", f"lists {count(len(undecided), 'value')} for you to decide")
         else:
             yield Command("migrate preflight", "runs all checks; changes nothing")
 

@@ -35,7 +35,7 @@ class Faults(NamedTuple):
             "untried_versions": list(self.untried_versions),
         }
 
-    def blocks(self, *, wide: bool) -> list[Block]:
+    def findings(self, *, wide: bool) -> list[Block]:
         out: list[Block] = [Line(warning, prefix="! ") for warning in self.warnings]
         if self.tasks_without_commands:
             names = listed(list(self.tasks_without_commands), len(self.tasks_without_commands) if wide else 4)
@@ -43,6 +43,10 @@ class Faults(NamedTuple):
         if self.untried_versions:
             names = ", ".join(self.untried_versions)
             out.append(Line(f"newer than any version that `migrate` was tested with: {names}", prefix="· "))
+        return out
+
+    def blocks(self, *, wide: bool) -> list[Block]:
+        out = self.findings(wide=wide)
         warnings = f", {count(len(self.warnings), 'warning')}" if self.warnings else ""
         out.append(Line(f"plan {self.plan}: {count(self.subjects, 'subject')}, {self.products}, no faults{warnings}", prefix="✔ "))
         return [*out, Command("migrate plan", "shows the order of the work")]

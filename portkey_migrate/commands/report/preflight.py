@@ -9,8 +9,10 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate.commands.report.doctor import Doctor
 from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
+from portkey_migrate.commands.report.plan_faults import Faults
 from portkey_migrate.core.errors import MigrateError
 from portkey_migrate.core.hints import FileEdit, Fix, arguments
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
@@ -84,6 +86,8 @@ class Preflight(NamedTuple):
     without_target: bool = False  # the checks that read Talos were left out
     rules: Mapping[str, MigrateError | None] = {}  # by name: the refusal. A window can be closed on the day before a move, so they block nothing here
     lacks_passphrase: bool = False  # so a move would store no copy of the journal
+    lint: Faults | None = None  # for the whole plan: what `migrate lint` finds, and no check says
+    doctor: Doctor | None = None  # the same for `migrate doctor`
 
     @property
     def blocked_by(self) -> list[str]:
@@ -110,6 +114,8 @@ class Preflight(NamedTuple):
             "asked_while_moving": list(self.later),
             "rules": [{"rule": name, "passes": refusal is None, "why": refusal.what if refusal else ""} for name, refusal in self.rules.items()],
             "down": list(self.down),
+            **({"lint": self.lint.document()} if self.lint else {}),
+            **({"doctor": self.doctor.document()} if self.doctor else {}),
             "causes": [{"cause": cause.why, "fix": cause.fix, "by": cause.by, "checks": cause.checks} for cause in group_by_cause(self.results)],
             "checks": [
                 {
@@ -145,6 +151,8 @@ class Preflight(NamedTuple):
         out += [Line(f"{name} refuses the move at present: {refusal.what}", indent=2, prefix="‖ ") for name, refusal in self._refusals.items()]
         typed = arguments(self.subject) if "/" in self.subject else ""
         with_command = [cause for cause in group_by_cause(self.results) if cause.by == "tool" and "\n" not in cause.fix]
+        out += self._plan_and_computer(wide=wide)
+        problems = self.doctor.problems if self.doctor else []
         if self.blocked_by:
             return [
                 *out,
@@ -155,14 +163,26 @@ class Preflight(NamedTuple):
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
+        if problems:
+            summary = Line(f"no check blocks the move, but correct this first: {listed(problems)}", prefix="✖ ")
+            return [*out, summary, Command("migrate preflight", "runs the checks again")]
         hints = [str(hint) for refusal in self._refusals.values() for hint in refusal.hints]
         warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
+        number = len(warnings) + len(self.lint.warnings if self.lint else ()) + len(self.doctor.findings if self.doctor else ())
         return [
             *out,
-            Line("no check blocks the move" + (f", {count(len(warnings), 'warning')}" if warnings else ""), prefix="✔ "),
+            Line("no check blocks the move" + (f", {count(number, 'warning')}" if number else ""), prefix="✔ "),
             *([Command("migrate state backup", "protects you if this computer is lost")] if self.lacks_passphrase else []),
             Command(hints[0] if hints else f"migrate advance {typed}".strip(), label="then:" if self.lacks_passphrase else "Next:"),
         ]
+
+    def _plan_and_computer(self, *, wide: bool) -> list[Block]:
+        out: list[Block] = []
+        if self.lint and (of_plan := self.lint.findings(wide=wide)):
+            out += [Line("The plan:", strong=True), *of_plan, Line()]
+        if self.doctor and self.doctor.findings:
+            out += [Line("This computer and its access:", strong=True), *self.doctor.short_blocks(), Line()]
+        return out
 
     def _table(self, ordered: Sequence[Any], *, wide: bool) -> list[Block]:
         """Passed checks are only counted, because they would hide the others. What a check measures for the operator is shown."""
@@ -178,7 +198,8 @@ class Preflight(NamedTuple):
         for record, *same in [[record] for record in shown] if wide else _same_warnings_together(shown):
             names, differ = listed([other.subject for other in same]), any(other.result.message != record.result.message for other in same)
             others = f" (similar for {names}; -o wide lists each)" if differ else f" (also {names})" if same else ""
-            details = record.result.message + (_values(record.result) if wide else others)
+            later = "blocks at its turn: " if record.data.get("blocks_later") else ""
+            details = later + record.result.message + (_values(record.result) if wide else others)
             rows.append((SYMBOLS[record.result.verdict], record.result.verdict, *([record.subject] if many else []), record.check, details))
         return [Line(), Table(columns, tuple(rows)), *passed]
 

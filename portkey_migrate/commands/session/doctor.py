@@ -50,6 +50,7 @@ if TYPE_CHECKING:
 LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
 _JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * MIB, 2048 * MIB  # a phase makes several snapshots of some hundred MiB
+_COMMAND = "command migrate"
 Version = tuple[int, ...]
 #: The first Helm with each option, or with charts from a registry (facts/platform-components#helm).
 _HELM_NEEDS = {
@@ -65,18 +66,37 @@ class Finding(NamedTuple):
     topic: str
     result: CheckResult
 
+    @property
+    def cause(self) -> str:
+        """The part of its message that a check would quote too."""
+        return str(self.result.values.get("cause", self.result.message))
+
 
 def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding], str]:
     """What was found, and the name of the world: real, or a lab."""
     plan = load_plan(folder)
-    connections = environment(replace(options, prompt=None), plan)
-    connections = replace(connections, patient=False, ports=replace(connections.ports, run=_limited(connections.ports.run)))
+    connections = _impatient(environment(replace(options, prompt=None), plan))
     journal = None
     with suppress(MigrateError):  # without a trusted journal, every server has to be verified
         seal.refuse_untrusted(state, connections.name)
         journal = ReadOnlyJournal(state)
         connections = connections.with_journal(journal, options)
     return Examination(plan, connections, state, journal).run(), connections.name
+
+
+def beside_checks(plan: Plan, connections: Connections, state: Path, *, has_k3s: bool) -> list[Finding]:
+    """The problems and warnings, for `migrate preflight`. `has_k3s`: False if the plan has ended K3s."""
+    findings = []
+    for topic, result in Examination(plan, _impatient(connections), state, connections.journal, has_k3s).run():
+        if topic == _COMMAND and not result.passes:  # the operator has found a way to start this program
+            findings.append(Finding(topic, warn(f"{result.message}, so type `portkey-migrate` in each printed command")))
+        elif result.verdict not in ("ok", "skip"):
+            findings.append(Finding(topic, result))
+    return findings
+
+
+def _impatient(connections: Connections) -> Connections:
+    return replace(connections, patient=False, ports=replace(connections.ports, run=_limited(connections.ports.run)))
 
 
 def _limited(run: RunAttended) -> RunAttended:
@@ -94,6 +114,7 @@ class Examination:
     connections: Connections
     state: Path
     journal: ReadOnlyJournal | None = None  # None: it is not trusted
+    has_k3s: bool = True
     _nodes: list[Mapping[str, Any]] = field(default_factory=list)  # of K3s
     _versions: dict[str, str] = field(default_factory=dict)  # of Kubernetes, by cluster
 
@@ -102,9 +123,9 @@ class Examination:
         if self.journal is not None and is_finished(self.journal):  # only `guard` and `status` are left
             found = self._side_by_side({"Talos kubeconfig": lambda: self._cluster("target")})
             found = [Finding("K3s", skip("the migration is finished")), *found, Finding("notifications", self._notifications())]
-            return [*found, next(self._folders()), Finding("command migrate", first_on_path(os.environ.get("PATH", "")))]
+            return [*found, next(self._folders()), Finding(_COMMAND, first_on_path(os.environ.get("PATH", "")))]
         found = self._side_by_side({
-            "K3s kubeconfig": lambda: self._cluster("source"),
+            "K3s kubeconfig": lambda: self._cluster("source") if self.has_k3s else [],
             "Talos kubeconfig": lambda: self._cluster("target"),
             "Proxmox": self._proxmox,
             "talosctl": self._talosctl,
@@ -112,7 +133,7 @@ class Examination:
             "notifications": lambda: [Finding("notifications", self._notifications())],
         })  # fmt: skip
         found += self._side_by_side({"Kubernetes": self._kubernetes, "kubectl": self._kubectl, "helm": self._helm, **self._machines()})
-        return [*found, *self._folders(), Finding("command migrate", first_on_path(os.environ.get("PATH", "")))]
+        return [*found, *self._folders(), Finding(_COMMAND, first_on_path(os.environ.get("PATH", "")))]
 
     def _side_by_side(self, jobs: Mapping[str, Callable[[], list[Finding]]]) -> list[Finding]:
         out: list[Finding] = []
@@ -203,7 +224,7 @@ class Examination:
 
     def _machines(self) -> dict[str, Callable[[], list[Finding]]]:
         """A job for each machine of K3s."""
-        if not self.plan.k3s_machines and not any(app.keeps_disks for app in self.plan.apps.values()):
+        if not self.has_k3s or not (self.plan.k3s_machines or any(app.keeps_disks for app in self.plan.apps.values())):
             return {}
         if not self._nodes:
             return {"machines of K3s": lambda: [Finding("machines of K3s", unknown("their addresses are not known, because K3s does not answer"))]}
@@ -219,7 +240,7 @@ class Examination:
         hosts, machine = cast("Hosts", self.connections.system("hosts")), f"{name}@{address}"
         reason, fix = hosts.obstacle(machine, timeout=LIMIT)
         if reason:
-            return block(f"{address}: {reason}", fix)
+            return block(f"{address}: {reason}", fix, cause=reason)
         service = hosts.service(machine, role=role)
         return ok(f"root on {address} through {how}; {service.unit} runs K3s")
 

@@ -87,7 +87,7 @@ def load(folder: Path, names: Names) -> Plan:
         faults = messages(loader.faults)
         undecided = [text for text in messages(fault for fault in loader.faults if fault.is_undecided) if text in faults]
         found = f"{count(len(faults), 'value')} for you to decide" if undecided == faults else count(len(faults), "fault")
-        raise PlanInvalid(f"the plan has {found}", why=faults[0], hint="migrate lint", faults=faults, undecided=undecided)
+        raise PlanInvalid(f"the plan has {found}", why=faults[0], hint="migrate preflight", faults=faults, undecided=undecided)
     return plan
 
 

@@ -29,6 +29,9 @@ class PlanWarning(NamedTuple):
     phase: str = ""  # "": it is about the whole plan
     reason: str = ""  # why a phase accepts it; "": none does
 
+    def __str__(self) -> str:
+        return f"{self.where}: {self.rule}: {self.message}"
+
 
 def warnings(plan: Plan) -> list[PlanWarning]:
     """All warnings, also those that a phase accepts."""
@@ -41,9 +44,9 @@ def warnings(plan: Plan) -> list[PlanWarning]:
     ]
 
 
-def lint(plan: Plan) -> list[str]:
-    """Each warning that no phase accepts, as `file:line: rule: message`."""
-    return [f"{warning.where}: {warning.rule}: {warning.message}" for warning in warnings(plan) if not warning.reason]
+def lint(plan: Plan) -> list[PlanWarning]:
+    """Each warning that no phase accepts."""
+    return [warning for warning in warnings(plan) if not warning.reason]
 
 
 def _documents_agree(plan: Plan) -> Iterator[Found]:

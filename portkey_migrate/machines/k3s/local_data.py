@@ -24,6 +24,8 @@ from portkey_migrate.data.discovery import list_mounts
 # ---- before a machine gets Talos ----
 # All its data must have a copy elsewhere, unless the plan leaves it behind.
 
+#: A value of a result: apps of the plan will take all of this data along.
+WAITS_FOR_APPS = "waits_for_apps"
 _SHOWN = 8
 _SOURCES = "facts/k3s#what-k3s-brings-along, facts/kubernetes#data-on-a-nodes-disk"
 
@@ -50,7 +52,8 @@ def node_disk_has_no_data(context: Context) -> CheckResult:
     # Nobody may be advised to give up data that an app of the plan is still going to take along.
     expected, _ = _expected(context, (name for name, app in plan.apps.items() if (app.copies or app.keeps_disks) and name not in moved))
     later = _judge(context, found, machines, inventories | expected)
-    result = result.changed(fix=Fix(f"the apps with this data have to be {state} first", "migrate status")) if later.passes else later
+    wait = Fix(f"the apps with this data have to be {state} first", "migrate status")
+    result = result.changed(fix=wait, values={**result.values, WAITS_FOR_APPS: True}) if later.passes else later
     if all(elsewhere.values()):
         return result
     advice = "a volume on Longhorn may stay if another machine that is Ready and not cordoned has a healthy replica:"

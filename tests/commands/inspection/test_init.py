@@ -162,7 +162,7 @@ def test_plan_that_is_not_complete_is_linted_next(home_of: Callable[[str], Home]
     apps.write_text(apps.read_text().replace("method: copy", "method: { decide: [copy, stateless] }", 1))
     result = inspect._compare(home_of("attic"), tmp_path, tmp_path / "state", "")
     assert (result.changes, result.undecided) == ([], 1)
-    assert InitPage(result).blocks(wide=False)[-1] == Command("migrate lint", "lists 1 value for you to decide")
+    assert InitPage(result).blocks(wide=False)[-1] == Command("migrate preflight", "lists 1 value for you to decide")
 
 
 @pytest.mark.parametrize(("before", "found"), [({"folders": []}, ["photos: new folder /srv/photos"]), ({}, [])])

@@ -121,7 +121,7 @@ def test_logs_messages_and_git_have_the_same_filter(text):
 @pytest.mark.parametrize("line", [*(f"tell: '{text}'" for text in LIKELY), "# password: example-word"])
 def test_likely_secret_in_a_plan_only_warns(line, write):
     plan = load(write({"apps.yaml": f"{FILES['apps.yaml']}    {line}\n"}), NAMES)
-    (warning,) = rules.lint(plan)
+    (warning,) = map(str, rules.lint(plan))
     assert warning.startswith("phases/apps.yaml:9: plan-has-no-secrets: ")
     assert "example" not in warning
 

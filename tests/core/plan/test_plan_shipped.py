@@ -91,7 +91,7 @@ def test_each_application_of_the_cluster_is_in_the_plan(name: str, shipped: Plan
 
 
 def test_each_app_is_in_a_phase_and_lint_reports_only_known_warnings(shipped: Plan) -> None:
-    rules = {line.split(": ")[1] for line in lint(shipped)}
+    rules = {warning.rule for warning in lint(shipped)}
     assert rules == {"documents-agree", "pods-and-services-are-apart", "etcd-outlives-a-member"}
     assert all(shipped.phase_of(f"app/{name}") for name in shipped.apps)
 
@@ -136,7 +136,7 @@ def test_hash_depends_on_the_contents_of_the_files(load_plan: LoadPlan) -> None:
 def test_phase_can_accept_a_warning(load_plan: LoadPlan) -> None:
     """It contains the name of the rule and a reason."""
     phase = "goal: g\ndo: [{app: alpha}]\n"
-    assert [line.split(": ")[1] for line in lint(load_plan({"1-first.yaml": phase}))] == ["every-app-has-its-turn"]
+    assert [warning.rule for warning in lint(load_plan({"1-first.yaml": phase}))] == ["every-app-has-its-turn"]
     assert lint(load_plan({"1-first.yaml": phase + "accept: {every-app-has-its-turn: 'beta stays; decided by us'}\n"})) == []
 
 

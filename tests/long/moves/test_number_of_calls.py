@@ -17,7 +17,7 @@ from tests.support.lab_operator import REPO, lab_operator
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 
 PLAN = REPO / "tests" / "plans" / "two-apps"
-MAX_CALLS = 25  # for each cluster, besides one list of each kind of K3s
+MAX_CALLS = 35  # for each cluster, besides one list of each kind of K3s; also for the machines and `doctor`
 REPLICAS = "spec.replicas"
 
 
@@ -25,7 +25,7 @@ def test_preflight_of_all_apps_reads_each_cluster_once(tmp_path: Path) -> None:
     with lab_operator(tmp_path, "portkey-apps") as operator:
         result = operator.run_command("preflight", "-o", "json")
         calls = operator.lab.ask("stats")["calls_by_cluster"]
-    checked = {check["subject"] for check in json.loads(result.out)["checks"]}
+    checked = {check["subject"] for check in json.loads(result.out)["checks"] if not check["subject"].startswith("node/")}
     assert checked == {"K3s", *(f"app/{name}" for name in session.load_plan(REPO).apps)}
     assert 0 < calls["source"] <= len(KINDS) + MAX_CALLS
     assert 0 < calls["target"] <= MAX_CALLS

@@ -87,4 +87,4 @@ def test_converted_machine_keeps_only_the_labels_and_taints_of_its_owner(pinned,
 @pytest.mark.parametrize("are_servers", [False, True])
 def test_lint_counts_only_servers_as_members_of_etcd(tmp_path, are_servers):
     planned = Planned(tmp_path, BOX, *(Machine(name, is_server=are_servers) for name in ("loft", "shed")), App("blog"))
-    assert any("etcd of K3s" in warning for warning in lint(planned.plan)) == are_servers
+    assert any("etcd of K3s" in warning.message for warning in lint(planned.plan)) == are_servers

@@ -18,17 +18,20 @@ REFUSED, ONLY_WARNINGS = 3, 4
 @options.output("table", "wide", "json", "yaml", "name", "markdown")
 @options.folders
 def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOptions) -> int:  # noqa: FBT001 - click passes by keyword
-    """Runs every check of the next move, for one subject or for every app that can move.
+    """Runs every check of the next move, for one subject or for the whole plan.
 
+    For the whole plan, it checks each app and each machine. It also shows what `lint` and `doctor` find, which does not change the exit status.
     For one subject, it also shows whether its needs, its soak or its window refuse the move at present. That does not change the exit status.
     For an app that runs on Talos, it also measures how much was written since the switchover, and records that for `migrate status`.
     Passed checks are only counted, and `-o wide` lists them.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
+    from portkey_migrate.commands.session import whole_preflight
+
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     with shared.view() as viewer:
         plan_duration.save(viewer.plan)
-        results = viewer.preflight(wanted)
+        results, lint, doctor = (viewer.preflight(wanted), None, None) if wanted else whole_preflight.examine(viewer, shared.state_folder)
         viewer.record_written(results, shared.state_folder)
         later = viewer.checks_during_move(wanted) if wanted else []
         rules = viewer.rules(wanted) if wanted else {}
@@ -39,7 +42,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     run_command.warn_unverified(shared.state_folder)
     down = list(journal_status.down_apps(shared.home, shared.state).values())
     page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target, rules, lacks_passphrase)
-    printing.result(page, shared.output)
+    printing.result(page._replace(lint=lint, doctor=doctor), shared.output)
     if page.blocked_by:
         return REFUSED
     return ONLY_WARNINGS if strict and page.warned_by else 0

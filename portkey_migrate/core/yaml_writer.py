@@ -33,9 +33,12 @@ class _Dumper(yaml.SafeDumper):
         super().write_indicator(indicator, need_whitespace or indicator == "}", whitespace, indention)
 
 
+def _is_plain(text: str) -> bool:
+    return bool(_TEXT_FOR_ALL.fullmatch(text)) and text.lower() not in _OTHER_TYPES
+
+
 def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.Node:
-    plain = _TEXT_FOR_ALL.fullmatch(text) and text.lower() not in _OTHER_TYPES
-    return dumper.represent_scalar("tag:yaml.org,2002:str", str(text), None if plain else '"')
+    return dumper.represent_scalar("tag:yaml.org,2002:str", str(text), None if _is_plain(text) else '"')
 
 
 _Dumper.add_representer(str, _represent_text)
@@ -53,6 +56,8 @@ def document(data: Mapping[str, Any]) -> str:
 
 def value(data: Any) -> str:
     """A value on one line. It is valid also inside brackets."""
+    if type(data) is str and data.isascii() and _is_plain(data):  # most keys and values; PyYAML would write the same
+        return data
     in_brackets = yaml.dump([data], Dumper=_Dumper, sort_keys=False, width=math.inf, default_flow_style=True, allow_unicode=True)
     return in_brackets.removeprefix("[").removesuffix("]\n")
 

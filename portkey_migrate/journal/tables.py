@@ -6,6 +6,7 @@ sealed and compared, so a change of it is a new format.
 
 from __future__ import annotations
 
+from functools import cache
 from typing import ClassVar
 
 from sqlalchemy import REAL, CheckConstraint, ForeignKeyConstraint, Index, MetaData, Text, text
@@ -282,10 +283,11 @@ TRIGGERS = (
 )
 
 
-def schema() -> list[str]:
+@cache
+def schema() -> tuple[str, ...]:
     """The statements that create an empty journal, in order."""
     dialect = sqlite.dialect()
     tables = Table.metadata.sorted_tables
     made = [str(CreateTable(table).compile(dialect=dialect)) for table in tables]
     made += [str(CreateIndex(index).compile(dialect=dialect)) for table in tables for index in sorted(table.indexes, key=lambda i: str(i.name))]
-    return [*made, *TRIGGERS]
+    return (*made, *TRIGGERS)

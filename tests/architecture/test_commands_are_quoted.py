@@ -14,6 +14,8 @@ QUOTING_FUNCTIONS = frozenset({"shell_word", "shell_line"})
 
 def unquoted_values(source: str) -> Iterator[tuple[int, str]]:
     """Line and expression of each unquoted value in a text that begins with a command."""
+    if not any(f'"{command}' in source or f"'{command}" in source for command in COMMANDS):
+        return
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.JoinedStr) and isinstance(node.values[0], ast.Constant) and str(node.values[0].value).startswith(COMMANDS):
             for part in node.values:

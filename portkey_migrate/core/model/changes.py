@@ -23,6 +23,8 @@ _DOT = re.compile(r"(?<!\\)\.")
 
 def split_path(path: str) -> list[str]:
     r"""The keys of a field path: `a.b\.c` is `["a", "b.c"]`."""
+    if "\\" not in path:
+        return path.split(".")
     return [key.replace("\\.", ".") for key in _DOT.split(path)]
 
 
@@ -38,7 +40,7 @@ def annotation_path(name: str) -> str:
 def value_at(nested: Any, path: str) -> Any:
     """The value at a field path, or None if any part of the path is missing."""
     for key in split_path(path):
-        if not isinstance(nested, Mapping) or key not in nested:
+        if not isinstance(nested, (dict, Mapping)) or key not in nested:  # the test for a dict is several times as fast
             return None
         nested = nested[key]
     return nested

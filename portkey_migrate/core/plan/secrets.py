@@ -22,7 +22,10 @@ class Certainty(IntEnum):
     SURE = 4  # an error also in a comment, which Git keeps as well
 
 
-_NAME = r"(?:password|passwd|passphrase|pwd|secret|token|(?:api|access|private|secret)[_-]?key)"
+_NAMES = ("password", "passwd", "passphrase", "pwd", "secret", "token", "api[_-]?key", "access[_-]?key", "private[_-]?key", "secret[_-]?key")
+_NAME = f"(?:{'|'.join(_NAMES)})"
+#: The first two letters of the names. In front of a pattern, they rule out most positions of a text at once.
+_AT_NAME = f"(?=[{''.join(name[0] for name in _NAMES)}][{''.join(name[1] for name in _NAMES)}])"
 #: The end of the name of an operator. In a message, its tag or its error follows.
 _OPERATOR = r"(?:(?<=sealed-)|(?<=external-))secrets(?:-controller|-webhook|-cert-controller)?:"
 _QUOTE = r"""\\?["']"""  # also that of JSON inside JSON
@@ -51,8 +54,8 @@ _SHAPES = {
     ),
     Certainty.SURE_IN_A_VALUE: (("", r"\b(?:password|passwd|passphrase|token|secret|api[-_]?key)\s*[:=]\s*(?P<secret>[^\s,;}\]]{4,})"),),
     Certainty.LIKELY: (
-        ("=", rf"(?<!existing){_NAME} ?= ?(?:{_QUOTE})?{_LITERAL}"),  # PGPASSWORD=…; a chart's `existingSecret` is a name
-        ('"', rf"(?<!existing){_NAME}{_QUOTE}: ?{_QUOTE}{_LITERAL}"),  # JSON
+        ("=", rf"{_AT_NAME}(?<!existing){_NAME} ?= ?(?:{_QUOTE})?{_LITERAL}"),  # PGPASSWORD=…; a chart's `existingSecret` is a name
+        ('"', rf"{_AT_NAME}(?<!existing){_NAME}{_QUOTE}: ?{_QUOTE}{_LITERAL}"),  # JSON
         (": ", rf"(?<![a-z0-9]){_NAME}: +(?:{_QUOTE})?{_LITERAL}"),
         ("basic", rf"authorization{_IS}(?:{_QUOTE})?basic +{_LITERAL}"),
         ("cookie", r"""\bcookie: *(?P<secret>[\w.-]+=[^\s"';]+(?:; *[\w.-]+=[^\s"';]+)*)"""),

@@ -8,6 +8,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import quote
@@ -83,6 +84,7 @@ class Kind:
         return f"/{'apis' if self.group else 'api'}/{api_version or self.api_version}{within}/{self.resource}{last}"
 
 
+@cache
 def kind_of(name: str) -> Kind:
     """What the name of a kind tells without a cluster. Only a stable kind of Kubernetes has a version then."""
     group, kind = group_and_kind(name)

@@ -37,6 +37,12 @@ def test_each_test_on_clusters_has_an_area_and_a_file_name_of_its_own():
     assert len({file.name for file in FILES}) == len(FILES)
 
 
+@pytest.mark.parametrize("area", sorted({file.parent.name for file in FILES}))
+def test_usual_run_of_an_area_has_a_home_with_the_plan_that_owners_get(area):
+    sources = [file.read_text() for file in FILES if file.parent.name == area]
+    assert any("_as_written" in source and "for_releases" not in source for source in sources)
+
+
 def test_each_sample_has_the_confinement_of_cilium():
     assert f"def {selection.CONFINEMENT}(" in (durations.AREAS / "addresses/test_cilium.py").read_text()
     assert all(selection.CONFINEMENT in sample for sample in samples([Item("other"), Item(selection.CONFINEMENT)], {}))

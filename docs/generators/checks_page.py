@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from portkey_migrate.commands.cli import task_checks
 from portkey_migrate.core.checks import NO_DATA, SAME_VOLUME, WITH_DATA, CheckDefinition
-from portkey_migrate.core.model.losses import LOSSES
+from portkey_migrate.core.model.findings import FINDINGS, Row
 from portkey_migrate.moves import kinds
 from portkey_migrate.moves.registry import CHECKS
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle
@@ -22,10 +22,18 @@ transition and changes nothing.
 - **Runs before** lists the [states](state-machines.md) for which it is an *entry check*, and the tasks that run it. `app` stands for apps that
   move one by one, and `all-at-once` for the other strategy. A check can also run among the steps of a move or a rollback, or where the plan
   specifies it. The entry checks of `routed` run only for an app without a downtime.
-- **If it fails** includes the [known losses](#known-losses) that the check can report.
+- **If it fails** is the usual result. The plan decides about [known losses and risks](#known-losses), also in a check that warns.
 - **Scenario** makes the check fail in [the lab](lab.md): `migrate rehearse app NAME --scenario SCENARIO`, or `node NAME` for a machine.
 
 | check | condition | runs before | if it fails | scenario |
+|---|---|---|---|---|
+"""
+_FINDINGS = """
+## Known losses
+
+[The plan](plan.md#known-losses) explains how to accept a finding.
+
+| name | kind | finding | object of its line | blocks from edition |
 |---|---|---|---|---|
 """
 _APPS = {NO_DATA: "apps without data", SAME_VOLUME: "apps on the same volume", WITH_DATA: "apps with data"}
@@ -53,22 +61,25 @@ def row(check: CheckDefinition, tasks: Mapping[str, Sequence[str]]) -> str:
     """The row of one check."""
     clusters = f"clusters with {check.product}" if check.product else ""
     only_for = " in ".join(filter(None, (_APPS.get(check.data, ""), clusters)))
-    losses = (f"loss `{name}`" for name in check.losses)
     cells = (
         f"`{check.id}`",
         f"{check.summary} Only for {only_for}." if only_for else check.summary,
         "; ".join(places(check.id, tasks)) or ("task" if check.for_tasks else ""),
-        "; ".join(["blocks" if check.blocks else "warns", *losses]),
+        "blocks" if check.blocks else "warns",
         f"`{check.scenario}`" if check.scenario else "",
     )
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 
 
+def _finding(name: str, entry: Row) -> str:
+    object_ = "cannot be accepted" if entry.object is None else entry.object
+    return f"| `{name}` | {type(entry).__name__.lower()} | {entry.meaning} | {object_} | {entry.since or 'any'} |\n"
+
+
 def page() -> str:
     tasks = task_checks.of_kind("task")
     checks = "".join(f"{row(check, tasks)}\n" for check in CHECKS.values())
-    losses = "".join(f"| `{name}` | {meaning} |\n" for name, meaning in LOSSES.items())
-    return f"{_HEAD}{checks}\n## Known losses\n\n| in [`accept-losses`](plan.md#known-losses) | what ends |\n|---|---|\n{losses}"
+    return _HEAD + checks + _FINDINGS + "".join(_finding(name, entry) for name, entry in FINDINGS.items())
 
 
 if __name__ == "__main__":

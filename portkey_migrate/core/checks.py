@@ -24,7 +24,6 @@ WITH_DATA = (*SAME_VOLUME, "copied")
 @dataclass(frozen=True, kw_only=True)
 class _Options:
     blocks: bool = True  # False: a warning
-    losses: tuple[str, ...] = ()  # the known losses that it can name (`core/losses.py`)
     for_tasks: bool = False  # a task of the plan runs it
     data: tuple[str, ...] = ()  # runs only for methods with one of these guarantees; () = all
     product: str = ""  # runs only if one of the clusters that it reads has this product; "" = always
@@ -50,7 +49,7 @@ class CheckDefinition(_Options):
     def weigh(self, result: CheckResult) -> CheckResult:
         """The result as it counts. A check that only warns refuses nothing but a known loss."""
         is_too_severe = not self.blocks and result.verdict in ("block", "unknown") and LOSS not in result.values
-        return result.changed(verdict="warn") if is_too_severe else result
+        return result.changed(verdict="warn", fix=result.remedies) if is_too_severe else result
 
     @property
     def summary(self) -> str:

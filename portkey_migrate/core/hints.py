@@ -38,6 +38,10 @@ class FileEdit(Fix):
     """A fix in the plan or in Git, which `migrate preflight` counts as a commit."""
 
 
+class HowToAccept(FileEdit):
+    """A line for `accept-losses`, or the sentence before such lines."""
+
+
 class CommitOfTalosFolder(Fix):
     """A fix that begins with `migrate git`, which is then also the next command."""
 

@@ -31,8 +31,8 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.names import is_default_class
 from portkey_migrate.core.cluster.workloads import owner_of
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Ref, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -257,7 +257,6 @@ def _target_is_real(context: Context, ref: Ref) -> CheckResult:
 
 @check(
     data=WITH_DATA,
-    losses=("backup-repository",),
     needs_target=False,
     real_case="test_claims_in_git.py::test_usual_setups_of_volsync",
     sources="facts/volsync#volumes-of-a-mover",
@@ -283,7 +282,10 @@ def _obstacles(context: Context, ref: Ref, source: Mapping[str, Any]) -> Iterato
         what = f"Helm release {release} gives {name} the repository of K3s again with its first upgrade on Talos"
         fix = "on K3s, switch the backup off in the values of the chart, and define the same ReplicationSource and its Secret beside the release"
         is_upgraded = deployer_of(source, RELEASE) and is_deployed_by_flux(context)
-        yield block(f"{what}, which Flux makes at the commit", fix) if is_upgraded else known_loss(context, "backup-repository", what, fix)
+        if is_upgraded:
+            yield block(f"{what}, which Flux makes at the commit", fix)
+        else:
+            yield report(context, "backup-repository", [f"{ref.namespace}/{ref.name}"], what, fix)
     if not context.has_target:
         return
     mover: Mapping[str, str] = next((part for part in spec.values() if isinstance(part, Mapping) and "copyMethod" in part), spec.get("restic") or {})

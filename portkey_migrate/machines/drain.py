@@ -6,20 +6,23 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment
-from portkey_migrate.apps.assignment.objects import has_prefix, labels_of
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.pods import apps_of_pod, interrupted_apps
 from portkey_migrate.apps.assignment.reading import read_assignment, require_all_kinds
 from portkey_migrate.apps.images import digests_of
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.nodes.placement import device_of, is_selected, place, places_of
+from portkey_migrate.apps.nodes.waiting import unaccepted_waits
 from portkey_migrate.apps.storage.longhorn import ALLOW_THE_DRAIN, show_replicas
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_node_ready
 from portkey_migrate.core.cluster.drained_pods import budgets_of, carries_traffic, controller_of, has_to_move, is_blocked, is_of_longhorn, name_of
 from portkey_migrate.core.cluster.workloads import POSTGRES_CLUSTER
 from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.findings import accepts, judged, report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import AppInventory, Change, Fields, Node, Observation, Plan, Ref, value_at
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import (
     ABOUT_THE_DRAIN,
     FOR_THE_QUESTION,
@@ -123,12 +126,13 @@ def pods_on(context: Context, node: str, side: str = "source") -> list[Mapping[s
 
 
 def may_wait(pod: Mapping[str, Any], node: Node, context: Context) -> bool:
-    """Whether the plan accepts that this Pod waits. It names the app, the namespace or the workload."""
-    names = (pod["metadata"]["namespace"], controller_of(pod).get("name", ""))
-    if any(has_prefix(name, accepted) for name in names for accepted in node.accept_waiting):
-        return True
+    """Whether the plan accepts that this Pod waits."""
+    return not _unaccepted_waits(pod, node, context)
+
+
+def _unaccepted_waits(pod: Mapping[str, Any], node: Node, context: Context) -> list[Finding]:
     apps = apps_of_pod(context, "source", pod)
-    return bool(apps) and all(app in node.accept_waiting for app in apps)
+    return unaccepted_waits(context.plan, node.name, apps, pod["metadata"]["namespace"], controller_of(pod).get("name", ""))
 
 
 def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, str], bool]) -> bool:
@@ -143,7 +147,7 @@ def k3s_is_unused(plan: Plan, assignment: Assignment, reached: Callable[[str, st
     sources="facts/kubernetes#room-on-other-nodes",
 )  # fmt: skip
 def pods_fit_on_other_nodes(context: Context) -> CheckResult:
-    """All Pods of the node fit on the nodes that stay, except for those that the plan accepts to wait (`accept-waiting`)."""
+    """All Pods of the node fit on the nodes that stay, except for those that the plan accepts to wait."""
     if context.node is None:
         return unknown("the node is not known here", cluster="source")
     if context.machine is not None and context.machine.is_last_server:
@@ -159,10 +163,11 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
     if refused and k3s_is_unused(context.plan, read_assignment(context), context.migration.reached):
         return warn(f"all apps and users have left K3s, so these Pods may wait: {listed([name_of(pod) for pod, _ in waiting])}", **values)
     if refused:
-        apps = sorted({name for pod, _ in refused for name in apps_of_pod(context, "source", pod) or [str(pod["metadata"]["namespace"])]})
-        setting = f"nodes: {{{context.node.name}: {{accept-waiting: [{', '.join(apps)}]}}}}"
-        fix = Fix(to_copy=f"{setting} # in phases/migration.yaml, or move these apps first")
-        return block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", fix, **values)
+        findings = []
+        for pod, _ in refused:
+            findings += _unaccepted_waits(pod, context.node, context)
+        refusal = block(f"these Pods fit on no other node of K3s: {_with_reasons(refused)}", "move these apps first", **values)
+        return judged(context.plan, sorted(findings, key=str), refusal)
     if waiting:
         return warn(f"these Pods will wait, as the plan accepts: {_with_reasons(waiting)}", **values)
     names = ", ".join(sorted(other.node["metadata"]["name"] for other in places))
@@ -171,9 +176,13 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
 
 @check(real_case="../machines/k3s/test_node_checks.py::test_database_must_keep_a_node", reads=("source",), sources="facts/kubernetes#image-pulls")
 def waiting_apps_can_move(context: Context) -> CheckResult:
-    """Records the answers and images of the apps in `accept-waiting`, for their moves. None loses the only node of a database."""
+    """Records the answers and images of the apps that may wait, for their moves. None loses the only node of a database."""
     node, records = context.node, {}
-    pods = [pod for pod in pods_on(context, node.name) if may_wait(pod, node, context)] if node and node.accept_waiting else []
+    pods = (
+        [pod for pod in pods_on(context, node.name) if may_wait(pod, node, context)]
+        if node and context.plan.accepted("waiting", f"node/{node.name}")
+        else []
+    )
     bound = [name_of(pod) for pod in pods if sum(is_selected(pod, other) for other in context.list("source", "Node")) <= 1]
     for app in sorted({app for pod in pods for app in apps_of_pod(context, "source", pod)}):
         try:
@@ -198,7 +207,8 @@ def _with_reasons(pods: Sequence[tuple[Mapping[str, Any], str]]) -> str:
 def _closed_windows(restarted: Sequence[tuple[str, Mapping[str, Any]]], node: Node, context: Context) -> dict[str, str]:
     """The apps that may not be down now, and when they may. `restarted`: Pods with their sides. Raises `Blocked` if the app of one is unknown."""
     plan = context.plan
-    windows = {app.name: app.window for app in plan.apps.values() if app.window and app.name not in node.restart_any_time}
+    guarded = (app for app in plan.apps.values() if not accepts(plan, Finding(f"node/{node.name}", "restart", app.name)))
+    windows = {app.name: app.window for app in guarded if app.window}
     closed = {app: window.text for app, window in windows.items() if next_opening(window, plan.timezone, context.now()) is not None}
     if not closed:
         return {}
@@ -245,8 +255,7 @@ def drained_pods_come_back(context: Context) -> CheckResult:  # noqa: PLR0911 (o
         except Blocked as error:
             return unknown(f"{why}. Their apps are not known: {error.what}", error.advice, **values)
         if windows:
-            setting = f"nodes: {{{context.node.name}: {{restart-any-time: [{', '.join(windows)}]}}}}"
-            fix = Fix(to_copy=f"{setting} # in phases/migration.yaml, or wait for the window")
-            return block(f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}", fix, **values)
+            what = f"{why}. {', '.join(f'{app} may be down only {window}' for app, window in windows.items())}"
+            return report(context, "restart", windows, what, "wait for the window", subject=f"node/{context.node.name}", **values)
         return warn(why, **values)
     return ok(f"{len(moving)} of {len(moving)} Pods have a controller", **values)

@@ -17,11 +17,10 @@ from portkey_migrate.apps.storage.nfs import file_servers
 from portkey_migrate.apps.workloads.essential_programs import serves_dns_at_its_node
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, skip
 from portkey_migrate.core.model.tasks import Words
 from portkey_migrate.core.ports import HomeNetwork
@@ -62,7 +61,6 @@ def _with_dns_port(keys: Collection[ObjectKey], assignment: Assignment) -> list[
 
 
 @check(
-    losses=("own-connection", "custom-dns"),
     real_case="test_evening_with_dns.py::test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_lost",
     reads=("source",),
     sources="facts/k3s#what-k3s-brings-along",
@@ -101,7 +99,7 @@ def _custom_dns(context: Context, assignment: Assignment) -> Iterator[CheckResul
             FileEdit(to_copy=f"  copies: [{CUSTOM_DNS}]"),
         ]
         what = "no task copies coredns-custom, so Pods on Talos do not resolve its names"
-        yield known_loss(context, "custom-dns", what, fix, subject=subject_of_the_platform(context.plan), edition=EDITION_2)
+        yield report(context, "custom-dns", (), what, fix, subject=subject_of_the_platform(context.plan))
 
 
 def _name_of_the_exports(context: Context, repository: str, app: str) -> Iterator[CheckResult]:
@@ -110,7 +108,7 @@ def _name_of_the_exports(context: Context, repository: str, app: str) -> Iterato
     if _needs_dns(host):
         what = f"the exports are on {host}, which may have no address while {app} is down"
         fix = FileEdit(f"in `exports` of phases/migration.yaml, replace {host} with {_address_of(context, host) or 'its address'}")
-        yield known_loss(context, "own-connection", what, fix, subject=f"app/{app}", edition=EDITION_2)
+        yield report(context, "evening-names", [host], what, fix, subject=f"app/{app}")
 
 
 def _lost_names(context: Context, uses: dict[str, str], app: str) -> CheckResult:
@@ -118,7 +116,7 @@ def _lost_names(context: Context, uses: dict[str, str], app: str) -> CheckResult
     what = f"this computer needs {listed(names, len(names))} while {app} is down, and has no other DNS server for that"
     fix = [Fix("give this computer a second DNS server, or add to its /etc/hosts until the apps run on Talos:")]
     fix += [FileEdit(to_copy=f"{_address_of(context, host) or 'ADDRESS'} {host}") for host in uses]
-    return known_loss(context, "own-connection", what, fix, subject=f"app/{app}", edition=EDITION_2)
+    return report(context, "evening-names", uses, what, fix, subject=f"app/{app}")
 
 
 def _address_of(context: Context, host: str) -> str:

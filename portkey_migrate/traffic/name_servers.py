@@ -11,11 +11,11 @@ from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.network.routes import rules_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, begun_apps
+from portkey_migrate.core.findings import accepts, report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.items import Check, Item
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import AppInventory, OpenPort
-from portkey_migrate.core.model.losses import Loss
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LOSS, NEEDS_ACTION, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.ports import DnsReply, HomeNetwork
@@ -71,7 +71,7 @@ def _address(context: Context, port: OpenPort, side: str) -> str:
 # ---- before the move ----
 
 
-@check(blocks=False, losses=("udp-clients",), real_case=_CASE, reads=("source",), sources=_SOURCES)
+@check(blocks=False, real_case=_CASE, reads=("source",), sources=_SOURCES)
 def dns_is_recorded(context: Context) -> CheckResult:
     """Records which names have an address. A DNS server answers a query on K3s, and once it is prepared also at its address on Talos."""
     if network_of(context) is None:
@@ -98,7 +98,7 @@ def dns_is_recorded(context: Context) -> CheckResult:
                 return not_yet(problem, waits_for="Talos to forward UDP").normal_for(15)
             what = f"UDP does not pass from Talos to K3s: {problem}. Its clients have to know both {address} and {on_talos}"
             fix = Fix("let each cluster reach the UDP ports 30000 to 32767 of the other's nodes, then run", "migrate refresh")
-            result = known_loss(context, "udp-clients", what, fix)
+            result = report(context, "udp-clients", [port.label], what, fix)
             on_talos = ""
         servers.append(server._replace(on_talos=on_talos)._asdict())
     return result.changed(values={**result.values, "names": resolved, "servers": servers, "cluster": "source"})
@@ -159,7 +159,7 @@ def _has_its_routes(context: Context, app: str) -> bool:
 
 def _is_forwarded_by_k3s(context: Context, port: OpenPort) -> bool:
     has_ended = "source" not in context.sides or context.migration.reached(context.subject, "reclaimed")
-    is_given_up = LOSS in _record(context) or Loss(context.subject, "udp-clients") in (context.plan.accepted_losses or ())
+    is_given_up = LOSS in _record(context) or accepts(context.plan, Finding(context.subject, "udp-clients", port.label))
     return port.is_forwarded and not has_ended and not is_given_up
 
 

@@ -12,8 +12,8 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.cluster.workloads import containers_of, is_off, pod_spec
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Member, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
@@ -106,7 +106,7 @@ def counted(problems: Sequence[CheckResult], otherwise: str, cluster: str) -> Ch
     return result.changed(values={**result.values, "value": len(problems), "threshold": 0, "cluster": cluster})
 
 
-@check(blocks=False, losses=("udp-clients", "udp-calls"), real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
+@check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
 def app_needs_no_udp_relay(context: Context) -> CheckResult:
     """All UDP of the app moves with its address, or is forwarded between the clusters."""
     inventory = inventory_of(context)
@@ -118,10 +118,11 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
     problems = []
     if places:
         what = f"after the switchover, K3s no longer answers UDP at {listed(list(dict.fromkeys(places)))}, and after a rollback Talos does not"
-        problems.append(known_loss(context, "udp-clients", f"{what}, so its clients have to know an address of each cluster"))
-    if calls := list(_ending_udp_calls(context)):
+        lost_at = [*(port.label for port in ports), *(host.ingress for host in inventory.hosts if host.protocol == UDP)]
+        problems.append(report(context, "udp-clients", lost_at, f"{what}, so its clients have to know an address of each cluster"))
+    if calls := dict(_ending_udp_calls(context)):
         fix = "make them one app in phases/apps.yaml"
-        problems.append(known_loss(context, "udp-calls", f"until both have moved, {listed(calls)} by UDP", fix))
+        problems.append(report(context, "udp-calls", calls, f"until both have moved, {listed([*calls.values()])} by UDP", fix))
     result = counted(problems, "no UDP of the app ends with its move", "source")
     has_downtime = context.rollback_seconds > 0
     if has_downtime and any(port.protocol == UDP for port in inventory.open_ports):
@@ -131,8 +132,8 @@ def app_needs_no_udp_relay(context: Context) -> CheckResult:
     return result
 
 
-def _ending_udp_calls(context: Context) -> Iterator[str]:
-    """Those with an app that stays on K3s. A Service that also has a port for TCP alone is usually called there."""
+def _ending_udp_calls(context: Context) -> Iterator[tuple[str, str]]:
+    """The name and the words for each call with an app that stays on K3s. A Service that also has a port for TCP alone is usually called there."""
     inventory = inventory_of(context)
     needs = inventory.network_needs
     forwarded = {f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_forwarded}
@@ -145,9 +146,9 @@ def _ending_udp_calls(context: Context) -> Iterator[str]:
             continue
         if name in called:
             callers = _callers_by_service(assignment).get(service, ())
-            yield from (f"{key.name} cannot call {name}" for key in callers if _stays_on_k3s(key, assignment, context))
+            yield from ((f"{key.name}:{name}", f"{key.name} cannot call {name}") for key in callers if _stays_on_k3s(key, assignment, context))
         elif _stays_on_k3s(service, assignment, context):
-            yield f"the app cannot call {name}"
+            yield name, f"the app cannot call {name}"
 
 
 def _stays_on_k3s(key: ObjectKey, assignment: Assignment, context: Context) -> bool:
@@ -155,7 +156,7 @@ def _stays_on_k3s(key: ObjectKey, assignment: Assignment, context: Context) -> b
     return context.subject not in subjects and any(not context.migration.reached(subject, "routed") for subject in subjects)
 
 
-@check(blocks=False, losses=("client-address",), real_case=_REAL_CASE, needs_target=False, sources=_CONNECTIONS)
+@check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources=_CONNECTIONS)
 def app_needs_no_peer_address(context: Context) -> CheckResult:
     """Nothing shows that the app reads the address of its peer, which is another one behind a relay, and in another network on Talos."""
     inventory = inventory_of(context)
@@ -163,7 +164,7 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
     if local and inventory.strategy == ROLLING:
         what = f"despite externalTrafficPolicy Local of {listed(list(local))}, the app sees one private address for all clients that still use K3s"
-        problems.append(known_loss(context, "client-address", f"{what}, and cannot admit or ban them by theirs"))
+        problems.append(report(context, "client-address", local, f"{what}, and cannot admit or ban them by theirs"))
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))
     of_target = networks_of_talos(context) if inventory.network_needs.pod_networks else []
@@ -175,16 +176,16 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
     return counted(problems, "nothing shows that the app needs the address of its peer", "both")
 
 
-@check(blocks=False, losses=("cluster-ip",), real_case=_REAL_CASE, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
+@check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
 def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     """The app names no cluster IP in its settings, and no Service of it has a fixed one, unless that Service has the same on Talos."""
     named = inventory_of(context).network_needs.cluster_ips.items()
-    changing = [f"{address} (Service {service})" for address, service in named if not _keeps_its_address(service, address, context)]
+    changing = {f"{address} (Service {service})": service for address, service in named if not _keeps_its_address(service, address, context)}
     values: dict[str, Any] = {"value": len(changing), "threshold": 0, "cluster": "both"}
     if changing:
-        what = f"the app names or fixes the cluster IP {listed(changing)}, which is another one on Talos"
+        what = f"the app names or fixes the cluster IP {listed([*changing])}, which is another one on Talos"
         fix = "use the name of the Service in place of its address. Create a Service with a fixed `clusterIP` again without it"
-        return known_loss(context, "cluster-ip", what, fix, **values)
+        return report(context, "cluster-ip", changing.values(), what, fix, **values)
     return ok("the app depends on no cluster IP", **values)
 
 
@@ -197,16 +198,17 @@ def _keeps_its_address(service: str, address: str, context: Context) -> bool:
     return planned is not None and place is not None and str(planned.network_address + place) == address
 
 
-@check(blocks=False, losses=("host-ports",), real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
+@check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
 def app_needs_no_host_port(context: Context) -> CheckResult:
     """No workload of the app serves at a port of its node, where nothing can forward its clients."""
     inventory = inventory_of(context)
     if inventory.strategy != ROLLING:
         return skip("each machine keeps its address", cluster="source")
     problems = []
-    if on_nodes := [f"{member.kind} {member.name}" for member in inventory.members if _uses_ports_of_nodes(member, context)]:
+    if members := [member for member in inventory.members if _uses_ports_of_nodes(member, context)]:
+        on_nodes = [f"{member.kind} {member.name}" for member in members]
         what = f"{listed(on_nodes)} uses hostNetwork or a hostPort, so its clients there need the address of its node of Talos after the switchover"
-        problems.append(known_loss(context, "host-ports", f"{what}, and the old one after a rollback"))
+        problems.append(report(context, "host-ports", [member.label for member in members], f"{what}, and the old one after a rollback"))
     return counted(problems, "the app opens no port of a node", "source")
 
 

@@ -10,8 +10,8 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.steps import inventory_of
@@ -24,7 +24,6 @@ _LOSS = "own-connection"
 
 @check(
     blocks=False,
-    losses=(_LOSS,),
     real_case="test_home_dns.py::test_dns_of_the_home_fails_only_within_its_downtimes",
     reads=("source",),
     sources="facts/kubernetes#udp-to-another-cluster",
@@ -43,7 +42,7 @@ def needs_of_the_move(context: Context) -> Iterator[CheckResult]:
         yield from _names(context)
     if _is_vpn(context) and (tunnel := next(filter(None, map(network.tunnel_to, kube_of(context, "source").addresses()["addresses"])), "")):
         what = f"this computer reaches K3s through the tunnel {tunnel}. If that is this app, it stays down until somebody runs `migrate` at home"
-        yield known_loss(context, _LOSS, what, "run the move on a computer in the home network, inside tmux or screen")
+        yield report(context, _LOSS, ["vpn"], what, "run the move on a computer in the home network, inside tmux or screen")
 
 
 def _names(context: Context) -> Iterator[CheckResult]:
@@ -54,13 +53,14 @@ def _names(context: Context) -> Iterator[CheckResult]:
             address = min(api["addresses"], key=lambda address: ":" in address)
             lines = [f"server: {api['server'].replace(host, address)}", f"tls-server-name: {host}"]
             fix = [Fix(f"in your kubeconfig, give the cluster of the context {api['context']} these lines:"), *(Fix(to_copy=line) for line in lines)]
-            yield known_loss(context, _LOSS, f"`migrate` reaches {CLUSTERS[side]} as {host}, which may have no address while this app is down", fix)
+            what = f"`migrate` reaches {CLUSTERS[side]} as {host}, which may have no address while this app is down"
+            yield report(context, _LOSS, [host], what, fix)
     inventory = inventory_of(context)
     shares = (*inventory.shares, *(volume.share for volume in inventory.volumes if volume.share))
     for server in dict.fromkeys(share.partition(":")[0] for share in shares):
         if (addresses := context.resolve(server)) and server not in addresses:
             what = f"the app mounts a share of {server}, which may have no address while this app is down"
-            yield known_loss(context, _LOSS, what, f"name that server as {addresses[0]} in the volume")
+            yield report(context, _LOSS, [server], what, f"name that server as {addresses[0]} in the volume")
 
 
 def _is_vpn(context: Context) -> bool:

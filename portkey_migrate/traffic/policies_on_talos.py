@@ -12,7 +12,7 @@ from portkey_migrate.apps.nodes.talos_nodes import talos_runs
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
-from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -26,7 +26,6 @@ _KINDS_OF_CILIUM = ("CiliumNetworkPolicy.cilium.io", "CiliumClusterwideNetworkPo
 
 @check(
     blocks=False,
-    losses=("policies", "policy-peers"),
     real_case="test_remedies.py::test_each_refused_app_moves_after_its_remedy",
     reads=("target", "source"),
     needs_target=False,
@@ -79,7 +78,7 @@ def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins
         what = f"no program on Talos is known to enforce NetworkPolicies, so {listed(names)} would keep nobody out"
         if subject != context.subject:
             what += f". This move lets Pods on Talos call {subject} through a relay"
-        return known_loss(context, "policies", what, _INSTALL, subject=subject, value=len(names), threshold=0, cluster="target")
+        return report(context, "policies", names, what, _INSTALL, subject=subject, value=len(names), threshold=0, cluster="target")
 
     if not context.has_target and context.plan.all_at_once is None:
         return skip("Talos does not exist yet", cluster="target")
@@ -88,8 +87,7 @@ def _without_enforcement(context: Context, own: Sequence[Manifest], of_stand_ins
     guarding = [name_of(policy) for policy in own if refuses_somebody(policy, INGRESS) or refuses_somebody(policy, EGRESS)]
     results = [loss(context.subject, guarding)] if guarding else []
     results += [result for subject, names in of_stand_ins.items() if (result := loss(subject, names)).verdict != "ok"]
-    worst = worst_of(results, ok("no NetworkPolicy of the app refuses anybody", value=0, threshold=0, cluster="target"))
-    return worst.changed(fix=dict.fromkeys(worst.fixes))
+    return worst_of(results, ok("no NetworkPolicy of the app refuses anybody", value=0, threshold=0, cluster="target"))
 
 
 def _cut_off(context: Context, cuts: Sequence[Cut]) -> CheckResult:
@@ -101,7 +99,8 @@ def _cut_off(context: Context, cuts: Sequence[Cut]) -> CheckResult:
     if all(any(_may_admit(policy, cut) for policy in of_cilium) for cut in cuts):
         what = f"{describe(cuts)}. A policy of Cilium may admit it"
         return warn(what, fix, cluster="target", **{FOR_THE_QUESTION: f"On Talos, {what}."})
-    return known_loss(context, "policy-peers", describe(cuts), fix, cluster="target")
+    policies = (f"{cut.rule.policy.namespace}/{cut.rule.policy.name}" for cut in cuts)
+    return report(context, "policy-peers", policies, describe(cuts), fix, cluster="target")
 
 
 def _may_admit(policy: Manifest, cut: Cut) -> bool:
@@ -117,4 +116,4 @@ def _labels_in_cilium(context: Context, own: Sequence[Manifest], of_callers: Seq
         keys = sorted(key for key in pod_keys(policy) if key.startswith(UNSEEN_BY_CILIUM))
         if keys and enforcement_on_k3s(context).program != CILIUM:
             what = f"{name_of(policy)} selects Pods by {listed(keys)}, which Cilium does not see, so it admits and refuses other callers than on K3s"
-            yield known_loss(context, "policy-peers", what, "select these Pods by other labels", cluster="target")
+            yield report(context, "policy-peers", [name_of(policy)], what, "select these Pods by other labels", cluster="target")

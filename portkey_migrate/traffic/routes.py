@@ -31,7 +31,7 @@ from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
-from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import App, Host, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import HTTP
@@ -133,7 +133,6 @@ _LEAVE = "or add the route to the app's `leave-behind` in phases/apps.yaml"
 @check(
     real_case="test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users",
     needs_target=False,
-    losses=("routes",),
     sources="facts/traefik#the-default-certificate",
 )
 def routes_are_served(context: Context) -> CheckResult:
@@ -171,7 +170,8 @@ def _before_controller(context: Context, planned: str, hosts: tuple[Host, ...]) 
             fix = "add the values of `ingressController` that Cilium has on K3s to talos/cilium.yaml"
         if without_cilium:
             fix = "write a plan into another folder with `migrate init`, and take its `gatewayAPI` in talos/cilium.yaml and its tasks for Gateways"
-        return known_loss(context, "routes", what, fix, value=len(lost), threshold=0, cluster="target")
+        routes = (host.ingress for host in hosts if host.served_by in lost)
+        return report(context, "routes", routes, what, fix, value=len(lost), threshold=0, cluster="target")
     if others := [*map(_named, needed)]:
         fix = "install them on Talos before the app moves, for example with a task of the plan"
         return warn(f"the routes of the app need {listed(others)} on Talos", fix, value=len(others), threshold=0, cluster="target")

@@ -9,6 +9,7 @@ import pytest
 from portkey_migrate.commands.inspection.home import warnings
 from portkey_migrate.core.model import Volume
 from portkey_migrate.data.backup_tools.check import backup_is_fresh
+from tests.support.accepting import accepting
 from tests.support.backups import (
     longhorn_backup,
     longhorn_job,
@@ -30,11 +31,11 @@ NO_TARGET = manifest("BackupTarget.longhorn.io/longhorn-system/default", status=
 PARTLY = velero_backup(TODAY, "next", phase="PartiallyFailed")
 
 
-def checked(objects, *, edition=3, hidden=(), volumes=(), zone="UTC", volume_type="local"):
+def checked(objects, *, edition=3, lines=(), hidden=(), volumes=(), zone="UTC", volume_type="local"):
     context = context_of(objects)
     context.list("target", "StorageClass")[0]["metadata"]["annotations"]["defaultVolumeType"] = volume_type
     context.clock = SimpleNamespace(now=lambda: datetime.fromisoformat("2026-12-10T12:00:00Z"))
-    context.plan = replace(context.plan, accepted_losses=(), edition=edition, timezone=zone)
+    context.plan = replace(accepting(context.plan, *lines), edition=edition, timezone=zone)
     context.inventory = replace(context.inventory, backups=(), volumes=(*context.inventory.volumes, *volumes))
     context.systems["source"].kubectl = lambda: ("kubectl", "--context", "attic")
     context.systems["source"].hidden = set(hidden)
@@ -84,6 +85,11 @@ def test_only_a_backup_with_the_data_counts_and_only_a_missed_schedule_blocks(ob
 @pytest.mark.parametrize("tool", [with_longhorn, with_velero])
 def test_earlier_plan_is_only_warned(tool):
     assert checked(tool(OLD), edition=2).verdict == "warn"
+
+
+@pytest.mark.parametrize("tool", [with_longhorn, with_velero])
+def test_overdue_backup_is_accepted_by_the_printed_line(tool):
+    assert checked(tool(OLD), lines=[checked(tool(OLD)).fixes[-1].to_copy]).verdict == "warn"
 
 
 def test_unknown_backups_stop_only_a_new_plan():

@@ -13,6 +13,7 @@ from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.moves.registry import check_by_id
 from tests.data.test_pod_files import AT_START, LATER, NO_SHELL, listing, timestamp
+from tests.support.accepting import accepting
 from tests.support.manifests import workload
 from tests.support.speedtest import clusters, pod  # noqa: F401 - a fixture
 
@@ -46,7 +47,9 @@ def look(clusters):  # noqa: F811 - a fixture
         context = clusters.context()
         context.runner = lambda *_: files
         context.ports = SimpleNamespace(run=ask)
-        context.app = replace(context.app, in_memory={name: stated} if stated else {})
+        context.app = replace(context.app, data_in_memory=(name,) if stated == "data" else ())
+        if stated == "cache":
+            context.plan = accepting(context.plan, f"app/{context.app.name}:in-memory:{name}")
         context.plan = replace(context.plan, pod_files_left_behind=left)
         return check_by_id("no-data-ends-with-a-pod").run(context)
 

@@ -89,13 +89,13 @@ class Operator:
         return " ".join(word for word in output.split() if word != "\\")  # a long command is printed in several lines
 
     def accept_losses(self, refusal):
-        """Pastes the lines of a refusal where it says, and returns the losses."""
-        losses = list(dict.fromkeys(re.findall(r"- ((?:app|node)/\S+:[a-z-]+)", refusal)))
-        assert losses, f"no line for `accept-losses` in: {refusal}"
+        """Pastes the lines of a refusal where it says, and returns the losses without their objects."""
+        found = dict.fromkeys(re.findall(r"- ((?:app|node|phase)/[^\s:]+:[a-z-]+)(:[\w./@:+-]+)?", refusal))
+        assert found, f"no line for `accept-losses` in: {refusal}"
         file = self.folder / "phases" / "migration.yaml"
-        lines = "".join(f"\n- {loss}" for loss in losses)
+        lines = "".join(f"\n- {loss}{object_}" for loss, object_ in found)
         file.write_text(re.sub(r"(?m)^accept-losses:.*", f"accept-losses:{lines}", file.read_text()))
-        return losses
+        return list(dict.fromkeys(loss for loss, _ in found))
 
     def after_command(self, command):
         """Called when a command has ended, or was killed."""

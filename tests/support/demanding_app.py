@@ -6,6 +6,7 @@ import yaml
 
 from portkey_migrate.core.model import MachineSettings, Node
 from portkey_migrate.core.model.plan import AllAtOnce
+from tests.support.accepting import accepting
 from tests.support.manifests import manifest, website
 from tests.support.two_clusters import TwoClusters, controller
 
@@ -21,7 +22,7 @@ def home_with(*objects, target=(), **of_workload):
     attic = node("attic", "192.0.2.1", {ROLE: "true", "disk": "large"}, podCIDR="10.42.0.0/24")
     source = [attic, *website("wiki", "wiki", **of_workload), *controller("traefik", "192.0.2.10"), *objects]
     home = TwoClusters(source, [node("cellar"), *controller("traefik", "192.0.2.20"), *target])
-    home.plan = replace(home.plan, accepted_losses=())
+    home.plan = accepting(home.plan)
     return home
 
 

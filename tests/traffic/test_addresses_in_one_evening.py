@@ -79,7 +79,7 @@ def test_plan_that_gives_the_ingress_another_address_blocks_unless_it_is_of_an_e
     result = addresses_are_kept(context)
     assert result.verdict == "block"
     assert "- node/attic:addresses" in result.fix
-    assert addresses_are_kept(replace(context, plan=replace(context.plan, accepted_losses=None))).verdict == "warn"
+    assert addresses_are_kept(replace(context, plan=replace(context.plan, edition=0))).verdict == "warn"
     settings = tmp_path / "phases/migration.yaml"
     settings.write_text(settings.read_text().replace("\nedition: 6 ", "\n"))
     assert addresses_are_kept(replace(context, plan=load(tmp_path))).verdict == "warn"

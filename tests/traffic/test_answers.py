@@ -235,7 +235,7 @@ def test_dead_app_behind_a_login_is_noticed_through_the_tunnel_of_k3s(home, edit
     home.both(reply=LOGIN)
     pod_fails(home.clusters.source, IN_TUNNEL)
     context = home.context()
-    plan = replace(context.plan, edition=edition, accepted_losses=())
+    plan = replace(context.plan, edition=edition)
     assert hosts_answer_before_the_move.run(replace(context, plan=plan)).verdict == verdict
 
 

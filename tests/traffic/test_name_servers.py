@@ -1,6 +1,5 @@
 """A move asks the DNS server that it moves, and does not depend on the app that it stops."""
 
-from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +9,7 @@ from portkey_migrate.commands.inspection.order import needed_by_others
 from portkey_migrate.core.ports import DnsReply
 from portkey_migrate.traffic import own_connection
 from portkey_migrate.traffic.name_servers import dns_is_recorded, dns_server_answers, ending_name_servers
+from tests.support.accepting import accepting
 from tests.support.manifests import workload
 from tests.support.two_clusters import TwoClusters, balanced
 
@@ -31,7 +31,7 @@ def context(replies):
     source = [workload("Deployment/wiki/wiki"), balanced("wiki", "wiki", K3S, ports=PORTS)]
     clusters = TwoClusters(source, [balanced("wiki", "wiki", TALOS, ports=PORTS)])
     context = clusters.context(clusters.inventory())
-    context.plan = replace(context.plan, accepted_losses=())
+    context.plan = accepting(context.plan)
     context.ports = SimpleNamespace(network=SimpleNamespace(query=lambda address, *_: replies[address]))
     context.seconds_since = lambda _: 60.0
     context.migration.reached = lambda _, state: state in ("prepared", "routed")

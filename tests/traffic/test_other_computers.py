@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
+from tests.support.accepting import accepting
 from tests.support.speedtest import HOST
 from tests.traffic.home_on_loopback import LOGIN, NO_ROUTE, Home
 
@@ -62,7 +62,7 @@ def test_route_that_the_plan_gives_up_is_not_waited_for(home):
     home.clusters.inventory = replace(home.clusters.inventory, strategy=ALL_AT_ONCE)
     home.record()
     assert home.check("app-answers-on-new-address").verdict == "not-yet"
-    plan = replace(home.context().plan, accepted_losses=(Loss("app/speedtest", "routes"),))
+    plan = accepting(home.context().plan, "app/speedtest:routes")
     assert home.check("app-answers-on-new-address", plan=plan).passes
 
 

@@ -13,6 +13,7 @@ from portkey_migrate.moves.registry import check_by_id
 from portkey_migrate.traffic.addresses.steps import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
 from portkey_migrate.traffic.relays.discovery import read_relays
 from portkey_migrate.traffic.relays.steps import MakeRelay
+from tests.support.accepting import accepting
 from tests.support.fake_clock import clock_of_checks
 from tests.support.manifests import manifest, service, workload
 from tests.support.two_clusters import TwoClusters, balanced
@@ -220,7 +221,7 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
 def test_what_cannot_be_carried_is_said_with_a_way_on(check, objects, message):
     clusters = clusters_with(*objects)
     result = clusters.check(check)
-    clusters.plan = replace(clusters.plan, accepted_losses=())
+    clusters.plan = accepting(clusters.plan)
     assert bool(clusters.check(check).fix) == bool(message)
     assert (result.verdict, message in result.message) == ("warn" if message else "ok", True), result.message
 

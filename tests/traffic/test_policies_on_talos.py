@@ -7,9 +7,9 @@ import pytest
 
 from portkey_migrate.commands.report.preflight import Preflight
 from portkey_migrate.core.model import Task
-from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.journal.rows import CheckRecord
+from tests.support.accepting import accepting
 from tests.support.demanding_app import all_at_once, first_yaml, home_with
 from tests.support.manifests import manifest, of_kustomization, service, workload
 
@@ -123,8 +123,8 @@ def test_policy_that_talos_does_not_enforce_is_a_loss_of_its_own_app(app):
     home = beside_shop(policy("ingress", "192.0.2.0/24", namespace=app), target=[])
     result = home.check(CHECK)
     assert result.verdict == "block"
-    assert first_yaml(result) == [f"app/{app}:policies"]
-    home.plan = replace(home.plan, accepted_losses=(Loss(f"app/{app}", "policies"),))
+    assert [line.rpartition(":")[0] for line in first_yaml(result)] == [f"app/{app}:policies"]
+    home.plan = accepting(home.plan, *first_yaml(result))
     assert home.check(CHECK).verdict == "ok"
 
 

@@ -9,6 +9,7 @@ from portkey_migrate.core.model import Selector, Task
 from portkey_migrate.core.model.plan import AllAtOnce
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.registry import check_by_id
+from tests.support.accepting import accepting
 from tests.support.manifests import ingress, manifest, service, workload
 from tests.support.two_clusters import TwoClusters, controller
 
@@ -203,7 +204,7 @@ def test_gateway_is_named_before_talos_exists():
 def test_gateway_that_no_task_mentions_is_a_loss_if_everything_moves_at_once():
     clusters = clusters_with(gateway_route(), gateway(listener("HTTP", 80)))
     del clusters.systems["target"]
-    clusters.plan = replace(clusters.plan, accepted_losses=())
+    clusters.plan = accepting(clusters.plan)
     assert clusters.check("routes-are-served").verdict == "warn"
     clusters.plan = replace(clusters.plan, all_at_once=AllAtOnce(0, ""))
     result = clusters.check("routes-are-served")

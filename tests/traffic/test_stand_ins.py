@@ -27,6 +27,7 @@ from portkey_migrate.traffic.relays.objects import relay_replica_set, to_service
 from portkey_migrate.traffic.relays.policies import MakeToPolicy, admit_copies, guard_standby
 from portkey_migrate.traffic.stand_ins.discovery import read_stand_ins, with_stand_ins
 from portkey_migrate.traffic.stand_ins.steps import AddStandIns, ReturnToStandIn, StandInCopy
+from tests.support.accepting import accepting
 from tests.support.other_computers import external_service
 from tests.support.speedtest import APP, INVENTORY, KEY, make_object, pod
 
@@ -137,7 +138,7 @@ def test_call_to_an_app_without_a_stand_in_is_a_loss_unless_that_moves_first(hom
     home.target.put(service())
     check = check_by_id("callers-still-reach-the-app")
     context = context_of(home)
-    context.plan = replace(context.plan, accepted_losses=())
+    context.plan = accepting(context.plan)
     result = check.run(context)
     assert result.verdict == "block"
     assert all(words in result.fix for words in ("move shop first", "- app/speedtest:calls"))

@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.programs import programs_of
 from portkey_migrate.core.cluster.workloads import LAST_RUN, pod_spec
-from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
@@ -33,7 +33,6 @@ _RULE = re.compile(r"([A-Z]{3,}|<[+-]\d+>)-?\d[\w<>+\-:,./]*")
 
 @check(
     real_case="test_local_time.py::test_git_gets_the_printed_lines",
-    losses=(_LOSS,),
     needs_target=False,
     sources="facts/kubernetes#time-zones",
 )
@@ -80,14 +79,16 @@ def _of_schedule(context: Context, key: ObjectKey, cron_job: Spec) -> Iterator[C
     if not zone:
         if _has_run_in_another_zone(cron_job):
             what = f"CronJob {key.name} would run at other hours on Talos: its last run does not fit its schedule in UTC"
-            yield known_loss(context, _LOSS, what, name_the_zone(context))
+            yield report(context, _LOSS, [f"{key.namespace}/{key.name}"], what, name_the_zone(context))
     elif is_copied and _is_outdated(context):
-        yield known_loss(context, _LOSS, f"CronJob {key.name} was prepared without the time zone {zone}", name_the_zone(context))
+        yield report(
+            context, _LOSS, [f"{key.namespace}/{key.name}"], f"CronJob {key.name} was prepared without the time zone {zone}", name_the_zone(context)
+        )
     elif is_utc(zone):
         return
     elif not is_copied:
         what = f"CronJob {key.name} would follow UTC on Talos instead of {zone}, which can also repeat or skip one run"
-        yield known_loss(context, _LOSS, what, set_time_zone(key, zone))
+        yield report(context, _LOSS, [f"{key.namespace}/{key.name}"], what, set_time_zone(key, zone))
     elif comes_from_git(key, inventory):
         yield warn(f"CronJob {key.name} keeps {zone} on Talos, but not if Flux creates it anew, as in a rebuild", set_time_zone(key, zone))
     elif str(key) in inventory.zone_mounts:  # the owner has to change its manifest anyway
@@ -113,20 +114,21 @@ def _of_mounts(context: Context, key: ObjectKey, spec: Spec) -> Iterator[CheckRe
     readers = _readers_of_localtime(context, key, spec)
     if not readers and not is_carried:
         return
+    mount = f"{key.namespace}/{key.name}{LOCALTIME}"
     if not zone:
         what = f"{key.name} mounts {LOCALTIME}, which is UTC on Talos, and the plan does not name the time zone of K3s"
-        yield known_loss(context, _LOSS, what, name_the_zone(context))
+        yield report(context, _LOSS, [mount], what, name_the_zone(context))
     elif _is_outdated(context):
-        yield known_loss(context, _LOSS, f"{key.name} was prepared without the time zone {zone}", name_the_zone(context))
+        yield report(context, _LOSS, [mount], f"{key.name} was prepared without the time zone {zone}", name_the_zone(context))
     elif rule := _other_rule(context, key, readers, zone):
         what = f"{key.name} has the time zone {rule} from its node, which is not the {zone} of the plan"
         fix = f"give its containers the variable TZ with the value `{rule}`, or correct `source.timezone` in phases/migration.yaml"
-        yield known_loss(context, _LOSS, what, fix)
+        yield report(context, _LOSS, [mount], what, fix)
     elif is_carried:
         yield from _of_carried(context, key, spec, volumes)
     elif volumes:
         what = f"{key.name} mounts {LOCALTIME}, which is UTC on Talos instead of {zone}"
-        yield known_loss(context, _LOSS, what, mount_a_config_map(context, key, spec, zone))
+        yield report(context, _LOSS, [mount], what, mount_a_config_map(context, key, spec, zone))
 
 
 def _of_carried(context: Context, key: ObjectKey, spec: Spec, volumes: list[ZoneVolume]) -> Iterator[CheckResult]:
@@ -139,7 +141,13 @@ def _of_carried(context: Context, key: ObjectKey, spec: Spec, volumes: list[Zone
         files = {item["path"] for item in folder.replacement("")["configMap"]["items"]}
         if any(mount.get("subPath") not in files for _, mount in folder.mounts_in(spec)):
             what = f"{key.name} mounts {folder.path}, which has only {', '.join(folder.zones)} on Talos"
-            yield known_loss(context, _LOSS, what, "if the app needs other zones, use an image with tzdata, and remove the mount")
+            yield report(
+                context,
+                _LOSS,
+                [f"{key.namespace}/{key.name}{folder.path}"],
+                what,
+                "if the app needs other zones, use an image with tzdata, and remove the mount",
+            )
 
 
 def _readers_of_localtime(context: Context, key: ObjectKey, spec: Spec) -> dict[str, str]:

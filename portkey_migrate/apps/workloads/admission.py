@@ -17,8 +17,8 @@ from portkey_migrate.core.cluster.context import Context, is_node_ready, is_read
 from portkey_migrate.core.cluster.names import ARGOCD, FENCE, MADE_BY
 from portkey_migrate.core.cluster.own_pods import OF_A_HELPER, QUOTA_IS_NEW
 from portkey_migrate.core.cluster.workloads import BUILT_IN, STOPPED_LABEL, containers_of, is_off, is_on, pod_spec, workload_kind
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Member, value_at
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
@@ -39,7 +39,7 @@ def target_admits_the_pods(context: Context) -> CheckResult:
     return first_problem(problems, none=ok(f"Talos accepts the Pods of {count(len(results), 'workload')} (checked with a dry run)", cluster="target"))
 
 
-@check(real_case=_CASE, needs_target=False, losses=("node-labels",), sources="facts/kubernetes#room-on-other-nodes")
+@check(real_case=_CASE, needs_target=False, sources="facts/kubernetes#room-on-other-nodes")
 def node_selectors_match(context: Context) -> CheckResult:
     """The node selector and the required node affinity of each workload match a node of Talos."""
     results = [result for member in starting_members(inventory_of(context)) if (result := _lack_of_a_node(context, member))]
@@ -58,7 +58,7 @@ def _lack_of_a_node(context: Context, member: Member) -> CheckResult | None:
     if context.app is not None and (context.app.usb or (context.app.while_stopped and any(demand.is_detected for demand in shortfall.unmet))):
         return warn(what, fix)
     if context.plan.all_at_once is not None:  # a task of the owner can still set a label
-        return known_loss(context, "node-labels", f"{what}, so it would not start", fix)
+        return report(context, "node-labels", [member.label], f"{what}, so it would not start", fix)
     # Git can have another selector for Talos.
     is_from_argocd = context.uses("target", ARGOCD) and inventory_of(context).applications
     is_final = context.has_target and (not is_from_argocd or context.exists(member.ref("target")))

@@ -15,10 +15,11 @@ from portkey_migrate.apps.workloads.pod_security import dotted, unsafe_sysctls
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn, worst_of
+from portkey_migrate.core.model.results import CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, shell_line
@@ -59,11 +60,13 @@ def _of_pods(context: Context, workload: str, spec: Manifest) -> CheckResult:
     refusing = [node for node, patterns in allowed.items() if patterns is not None and not _allows(patterns, names)]
     if refusing:
         can_wait = not context.has_target and context.plan.all_at_once is None
-        may_succeed = context.plan.accepted_losses is None and len(refusing) < len(allowed)  # an earlier release has let such a plan try
         fix = allow_sysctls(context, spec)
         if any(allowed[node] for node in refusing):
             fix.append(Fix(f"if the kubelet has `{_ARGUMENT}` in `extraArgs`, add the names there, because that overrides this list"))
-        return (warn if can_wait or may_succeed else block)(f"{what}, which Talos does not allow on {listed(refusing)}", fix, cluster="target")
+        what += f", which Talos does not allow on {listed(refusing)}"
+        if can_wait:
+            return warn(what, fix, cluster="target")
+        return report(context, "sysctls", (), what, fix, is_certain=len(refusing) == len(allowed), cluster="target")
     if None not in allowed.values():
         return ok(f"{what}, which Talos allows", cluster="target")
     if context.migration.reached(context.subject, "prepared"):

@@ -31,7 +31,7 @@ from portkey_migrate.commands.inspection.products import LONGHORN, unusual_names
 from portkey_migrate.commands.inspection.running_versions import kubernetes_for_talos
 from portkey_migrate.core.cluster.workloads import PROMETHEUS
 from portkey_migrate.core.model import API_VERSION, Selector, value_at
-from portkey_migrate.core.model.losses import NEWEST_EDITION
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.versions import PROPOSED_TALOS
 from portkey_migrate.core.model.ways import COPY

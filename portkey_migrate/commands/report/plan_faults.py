@@ -18,6 +18,7 @@ class Faults(NamedTuple):
     tasks_without_commands: Sequence[str]
     products: str
     untried_versions: Sequence[str] = ()  # no warnings: an operator cannot mend them
+    notes: Sequence[str] = ()
 
     def names(self) -> list[str]:
         return list(self.warnings)
@@ -33,6 +34,7 @@ class Faults(NamedTuple):
             "not_built": [],  # an earlier release printed it
             "products": self.products,
             "untried_versions": list(self.untried_versions),
+            "notes": list(self.notes),
         }
 
     def findings(self, *, wide: bool) -> list[Block]:
@@ -43,7 +45,7 @@ class Faults(NamedTuple):
         if self.untried_versions:
             names = ", ".join(self.untried_versions)
             out.append(Line(f"newer than any version that `migrate` was tested with: {names}", prefix="· "))
-        return out
+        return [*out, *(Line(note, prefix="· ") for note in self.notes)]
 
     def blocks(self, *, wide: bool) -> list[Block]:
         out = self.findings(wide=wide)

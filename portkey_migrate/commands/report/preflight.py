@@ -14,8 +14,10 @@ from portkey_migrate.commands.report.drawing import fixes, words
 from portkey_migrate.commands.report.drawing.pages import MARK_COLUMN, Block, Column, Command, Line, Table
 from portkey_migrate.commands.report.plan_faults import Faults
 from portkey_migrate.core.errors import MigrateError
+from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import FileEdit, Fix, arguments
-from portkey_migrate.core.model.results import RECORDED_ANSWERS
+from portkey_migrate.core.model.findings import Acceptance
+from portkey_migrate.core.model.results import ACCEPTED, RECORDED_ANSWERS
 from portkey_migrate.core.text import count, listed
 
 # ---- causes ----
@@ -42,7 +44,8 @@ def group_by_cause(records: Iterable[Any]) -> list[Cause]:
     causes: dict[str, Cause] = {}
     for record in (record for record in records if not record.result.passes):
         name, fix = record.subject.partition("/")[2], record.result.fix
-        key = (fix.replace(name, "NAME") if name else fix) or record.check
+        remedy = "\n".join(map(str, record.result.remedies))
+        key = (remedy.replace(name, "NAME") if name else remedy) or record.check
         cause = causes.setdefault(key, Cause(record.result.message, fix, _by(record.result.fixes), [], bool(record.data.get("about_data"))))
         cause.checks.append(f"{record.subject}: {record.check}")
     return sorted(causes.values(), key=lambda cause: (not cause.about_data, -len(cause.checks), cause.checks[0]))
@@ -88,6 +91,7 @@ class Preflight(NamedTuple):
     lacks_passphrase: bool = False  # so a move would store no copy of the journal
     lint: Faults | None = None  # for the whole plan: what `migrate lint` finds, and no check says
     doctor: Doctor | None = None  # the same for `migrate doctor`
+    acceptances: Sequence[Acceptance] = ()  # those of the subject, or all
 
     @property
     def blocked_by(self) -> list[str]:
@@ -101,6 +105,15 @@ class Preflight(NamedTuple):
     def _refusals(self) -> dict[str, MigrateError]:
         return {name: refusal for name, refusal in self.rules.items() if refusal is not None}
 
+    @property
+    def _accepted(self) -> dict[str, str]:
+        """Each accepted finding with its message, and then the other lines of the plan, such as those for the checks inside a move."""
+        found: dict[str, str] = {}
+        for record in self.results:
+            found |= record.result.values.get(ACCEPTED, {})
+        findings = [*map(Acceptance.parse, found)]
+        return found | {str(line): line.reason for line in self.acceptances if not any(map(line.covers, findings))}
+
     def names(self) -> list[str]:
         return [record.check for record in self.results]
 
@@ -113,6 +126,7 @@ class Preflight(NamedTuple):
             "warned_by": self.warned_by,
             "asked_while_moving": list(self.later),
             "rules": [{"rule": name, "passes": refusal is None, "why": refusal.what if refusal else ""} for name, refusal in self.rules.items()],
+            "accepted": [{"line": line, "why": why} for line, why in self._accepted.items()],
             "down": list(self.down),
             **({"lint": self.lint.document()} if self.lint else {}),
             **({"doctor": self.doctor.document()} if self.doctor else {}),
@@ -151,6 +165,7 @@ class Preflight(NamedTuple):
         out += [Line(f"{name} refuses the move at present: {refusal.what}", indent=2, prefix="‖ ") for name, refusal in self._refusals.items()]
         typed = arguments(self.subject) if "/" in self.subject else ""
         with_command = [cause for cause in group_by_cause(self.results) if cause.by == "tool" and "\n" not in cause.fix]
+        out += self._accepted_lines()
         out += self._plan_and_computer(wide=wide)
         problems = self.doctor.problems if self.doctor else []
         if self.blocked_by:
@@ -175,6 +190,14 @@ class Preflight(NamedTuple):
             *([Command("migrate state backup", "protects you if this computer is lost")] if self.lacks_passphrase else []),
             Command(hints[0] if hints else f"migrate advance {typed}".strip(), label="then:" if self.lacks_passphrase else "Next:"),
         ]
+
+    def _accepted_lines(self) -> list[Block]:
+        out: list[Block] = []
+        by_message = grouped((why, line) for line, why in self._accepted.items())
+        for why, lines in sorted(by_message.items(), key=lambda group: not group[0]):
+            out += [Line(line, prefix="· ") for line in lines]
+            out += [Line(why, indent=4, prefix=" " * 4)] if why else []
+        return [Line("Accepted by the plan:", strong=True), *out, Line()] if out else []
 
     def _plan_and_computer(self, *, wide: bool) -> list[Block]:
         out: list[Block] = []
@@ -233,5 +256,5 @@ def _same_warnings_together(records: Sequence[Any]) -> list[list[Any]]:
 
 
 def _values(answer: Any) -> str:
-    text = ", ".join(f"{key}={value}" for key, value in answer.values.items() if key != RECORDED_ANSWERS)
+    text = ", ".join(f"{key}={value}" for key, value in answer.values.items() if key not in (RECORDED_ANSWERS, ACCEPTED))
     return f" ({text})" if text else ""

@@ -25,7 +25,8 @@ def warnings(plan: Plan, state: Path) -> list[PlanWarning]:
 
 def page(plan: Plan, found: Sequence[PlanWarning]) -> Faults:
     without_commands = [name for name, task in plan.tasks.items() if task.method in aliases.TASKS_WITHOUT_COMMANDS]
-    return Faults(plan.name, len(plan.subjects()), [*map(str, found)], without_commands, products(plan.platforms), _untried_versions(plan))
+    versions = _untried_versions(plan)
+    return Faults(plan.name, len(plan.subjects()), [*map(str, found)], without_commands, products(plan.platforms), versions, [*rules.notes(plan)])
 
 
 def _untried_versions(plan: Plan) -> list[str]:

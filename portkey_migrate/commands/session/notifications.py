@@ -19,7 +19,9 @@ from portkey_migrate.commands.report.team.messages import Message
 from portkey_migrate.core import events
 from portkey_migrate.core.errors import MigrateError, NeedsOperator
 from portkey_migrate.core.events import Event
+from portkey_migrate.core.findings import accepts
 from portkey_migrate.core.model import AppInventory, Plan
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.machines.nodes import Cordon
 from portkey_migrate.moves import methods
 from portkey_migrate.moves.kinds import NODE, lifecycle
@@ -149,7 +151,7 @@ class Notifications:
         except MigrateError as error:
             self.problems.append(f"Users are not told which apps restart: {error.what}")
             return
-        slow = getattr(subjects.entry(subject), "accept_waiting", ())
+        slow = [app for app in apps if accepts(subjects.plan, Finding(id_, "waiting", app))]
         if apps:
             self.tell(messages.restarting(apps, slow))
 

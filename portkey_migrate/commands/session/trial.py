@@ -9,13 +9,11 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS, App
-from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.trials import FAILED, PASSED, RUN
 from portkey_migrate.core.text import duration
-from portkey_migrate.moves.engine.planned_trial import how_to_accept
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
-from portkey_migrate.moves.engine.trial_statements import app_to_try, why_never_tried
+from portkey_migrate.moves.engine.trial_statements import accepts_failure, app_to_try, failed_trials, why_never_tried
 from portkey_migrate.moves.trial.draft import Draft
 from portkey_migrate.moves.trial.pods import LIFETIME
 from portkey_migrate.moves.triggers.forward import refuse_incomplete_rollback
@@ -86,8 +84,8 @@ class Trial:
             hints.append(Hint(self._run.move, "moves it all the same"))
         error = Refused(headline, why=" ".join(result.sentences), safe=state, hint=hints, log_excerpts=judged.logs)
         app = self.subjects.plan.entry(self.app) if is_on_k3s else app_to_try(self.subjects, self.subjects.find(self.app))
-        if result.outcome == FAILED and isinstance(app, App) and app.trial == RUN:
-            error.result = block(error.why, how_to_accept(app))
+        if result.outcome == FAILED and isinstance(app, App) and app.trial == RUN and not accepts_failure(self.subjects.plan, app):
+            error.result = failed_trials(self.subjects.plan, [app], error.why)
         return Outcome(self.app, "prepared", error.exit, tuple(kept), error, details={"trial": details})
 
 

@@ -22,7 +22,6 @@ from portkey_migrate.core.errors import Blocked, MigrateError, NoTarget, Refused
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.items import Check
 from portkey_migrate.core.model import Plan
-from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import registry
@@ -143,7 +142,7 @@ class Viewer:
         machines = self.plan.k3s_machines
         if not machines or "source" not in context.sides or any(context.migration.reached(f"node/{name}", "drained") for name in machines):
             return []
-        if context.has_target and not self.plan.is_blocked_by(EDITION_3):
+        if context.has_target and not self.plan.knows("later-machine"):
             return []
         records: list[CheckRecord] = []
         of_the_evening = ("addresses-are-kept", "names-outlast-k3s") if self.plan.all_at_once is not None else ()

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.core.model.losses import NEWEST_EDITION, Loss
+from portkey_migrate.core.model.findings import FINDINGS, Acceptance
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING, STOPPED_NODE, Commands, Words
 from portkey_migrate.core.model.ways import DISK, VolumeSettings
@@ -99,10 +99,9 @@ class App:
     strategy: str = ROLLING
     databases: Mapping[str, DatabaseSettings] = field(default_factory=dict)  # by WORKLOAD or WORKLOAD/CONTAINER
     keep_replaced_in: str = ""  # a claim on K3s for what a copy back replaces; "": a new claim for each volume
-    accept_lost_acls: bool = False
-    trial: str = "skip"  # run | accept-failure | skip
+    trial: str = "skip"  # run | skip
     stop: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # the kind of an operator → the fields with which its Pods end
-    in_memory: Mapping[str, str] = field(default_factory=dict)  # a workload with Redis → whether its keys are `cache` or `data`
+    data_in_memory: tuple[str, ...] = ()  # the workloads with Redis whose keys the plan calls `data`
     after_start: tuple[AfterStart, ...] | None = None  # None: the plan does not say whether a start needs a person
 
     def database(self, member: str, container: str) -> DatabaseSettings:
@@ -157,8 +156,6 @@ class Node:
     mac: str = ""  # by which a machine without Proxmox is recognized
     install_disk: str = ""  # the disk for Talos, such as /dev/nvme1n1; "": the only writable one
     config: str = ""  # the operator's own machine configuration, relative to the folder that holds phases/; "": `migrate` creates one
-    accept_waiting: tuple[str, ...] = ()  # apps whose Pods may wait until another node has room for them
-    restart_any_time: tuple[str, ...] = ()  # apps that the drain may restart outside their window
     all_at_once: bool = False  # everything on K3s was stopped before
     agent: bool = False  # it is no server of K3s
     board: str = ""  # its overlay (`boards.py`); "": it starts the ISO
@@ -209,7 +206,6 @@ class Phase:
     needs: tuple[Need, ...] = ()
     done_when: tuple[str, ...] = ()  # check ids
     soak: float = 0.0
-    accept: Mapping[str, str] = field(default_factory=dict)
     where: str = ""
 
     @property
@@ -276,12 +272,17 @@ class Plan:
     node_names: Mapping[str, str] = field(default_factory=dict)  # a node of K3s → the node of Talos that stands for it in copied workloads
     pod_files_left_behind: tuple[str, ...] = ()  # each as NAMESPACE/WORKLOAD:/PATH, without a slash at its end
     carried_components: tuple[str, ...] = ()
-    accepted_losses: tuple[Loss, ...] | None = None  # None: the plan has no such key, as those of 0.2.0, so no loss blocks it
-    edition: int = NEWEST_EDITION
+    acceptances: tuple[Acceptance, ...] = ()
+    has_accept_losses: bool = True  # False: the operator has to add that key before its first line
+    edition: int = 0  # 0: the plan has neither this key nor `accept-losses`, as those of 0.2.0
 
-    def is_blocked_by(self, edition: int) -> bool:
-        """Whether a check of this edition may block although the move would not fail. A plan that is older than the check gets a warning."""
-        return self.accepted_losses is not None and self.edition >= edition
+    def knows(self, finding: str) -> bool:
+        """Whether the plan was written for a version that has this row of `FINDINGS`."""
+        return self.edition >= FINDINGS[finding].since
+
+    def accepted(self, finding: str, subject: str) -> list[Acceptance]:
+        """The lines of a subject for this row of `FINDINGS`."""
+        return [line for line in self.acceptances if (line.subject, line.name) == (subject, finding)]
 
     def subjects(self) -> list[str]:
         """All subjects in the order of the plan: each phase before its items, then those that are in no phase."""

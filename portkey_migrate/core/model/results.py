@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from typing import Any, Literal
 
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.hints import Fix, Fixes
+from portkey_migrate.core.hints import Fix, Fixes, HowToAccept
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.text import listed, visible
 
@@ -15,8 +16,10 @@ from portkey_migrate.core.text import listed, visible
 FOR_THE_QUESTION = "for_the_question"
 #: A value of a result of an app: that sentence also holds if everything moves at once, where one task asks for all apps.
 FOR_THE_EVENING = "for_the_evening"
-#: A value of a result: it names this known loss (`core/losses.py`), which also a check that otherwise only warns can refuse.
+#: A value of a result: it names this known loss (`core/findings.py`), which also a check that otherwise only warns can refuse.
 LOSS = "loss"
+#: A value of a result: the line of each finding that the plan accepts → what was found.
+ACCEPTED = "accepted"
 #: A value of a result: that sentence is left out of the question about the disk, which comes after the machine has left K3s.
 ABOUT_THE_DRAIN = "about_the_drain"
 #: A value of a result whose message does not name its machine. `worst_of` names all machines with the same message at once.
@@ -64,6 +67,11 @@ class CheckResult:
     def fix(self) -> str:
         """The fixes as one text, for JSON and the journal."""
         return "\n".join(map(str, self.fixes))
+
+    @property
+    def remedies(self) -> tuple[Fix, ...]:
+        """The fixes that remove the cause."""
+        return tuple(line for line in self.fixes if not isinstance(line, HowToAccept))
 
     def normal_for(self, seconds: float) -> CheckResult:
         """A copy of a `not-yet` for which screens show `waits_for`, and the message only when the wait takes longer."""
@@ -118,13 +126,22 @@ def worst_of(results: Iterable[CheckResult], none: CheckResult) -> CheckResult:
     worst = [result for result in ranked if result.verdict == ranked[0].verdict]
     machines = grouped((result.message, result.values.get(ON_MACHINE, "")) for result in worst)
     messages = (f"{listed(names, len(names))}: {message}" if all(names) else message for message, names in machines.items())
-    fixes = dict.fromkeys(result.fixes for result in worst)
     values = {key: value for key, value in worst[0].values.items() if key != ON_MACHINE}
     if losses := [result.values[LOSS] for result in worst if LOSS in result.values]:
         values[LOSS] = losses[0]
     if statements := dict.fromkeys(result.values[FOR_THE_QUESTION] for result in ranked if FOR_THE_QUESTION in result.values):
         values[FOR_THE_QUESTION] = " ".join(statements)
-    return worst[0].changed(message="; ".join(messages), values=values, fix=[line for lines in fixes for line in lines])
+    for result in ranked:
+        if ACCEPTED in result.values:
+            values[ACCEPTED] = {**values.get(ACCEPTED, {}), **result.values[ACCEPTED]}
+    return worst[0].changed(message="; ".join(messages), values=values, fix=_joined_fixes(worst))
+
+
+def _joined_fixes(results: Sequence[CheckResult]) -> list[Fix]:
+    """Each remedy once, and then all lines for `accept-losses` below one sentence."""
+    remedies = chain.from_iterable(dict.fromkeys(result.remedies for result in results))
+    accepting = [line for line in chain.from_iterable(result.fixes for result in results) if isinstance(line, HowToAccept)]
+    return [*remedies, *accepting[:1], *dict.fromkeys(line for line in accepting if line.to_copy)]
 
 
 def _lines(fix: Fixes) -> tuple[Fix, ...]:

@@ -16,7 +16,7 @@ TASK_PREFIX = "task/migrate-try-"
 JUDGING_STEP = "judge-trial"  # the values of its result are a `TrialResult`
 PASSED, FAILED, INCONCLUSIVE = "passed", "failed", "inconclusive"
 NOT_TRIED = "not-tried"  # in JSON, in place of an outcome
-RUN, ACCEPT_FAILURE, SKIP = "run", "accept-failure", "skip"  # the values of `trial` in a plan
+RUN, SKIP = "run", "skip"  # the values of `App.trial`
 COPY_LIMIT = 5 * GIB  # a volume with more data starts empty
 
 

@@ -241,9 +241,14 @@ def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
     return Fault(file, line, column, "", f"invalid YAML: {problem}")
 
 
+def _is_secret(value: str, loc: tuple[str, ...]) -> bool:
+    """In `accept-losses`, a colon follows the name of an app, which can be `one-time-secret`."""
+    return secrets.has_secret(value.replace(":", " ", 1) if loc[:1] == ("accept-losses",) else value, Certainty.SURE_IN_A_VALUE)
+
+
 def _hide_secrets(file: str, node: Any, loc: tuple[str, ...], seen: set[int]) -> Iterator[Fault]:
     """Replaces each secret in the tree, so that no later message can contain it, and reports its position."""
-    if isinstance(node, yaml.ScalarNode) and secrets.has_secret(node.value, Certainty.SURE_IN_A_VALUE):
+    if isinstance(node, yaml.ScalarNode) and _is_secret(node.value, loc):
         node.value = secrets.HIDDEN
         yield Fault(file, node.start_mark.line + 1, node.start_mark.column + 1, ".".join(loc), _SECRET_FOUND, secret=True)
     if isinstance(node, yaml.ScalarNode) or id(node) in seen or len(loc) > _MAX_DEPTH:

@@ -15,7 +15,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from portkey_migrate.core.model import API_VERSION
 from portkey_migrate.core.model.boards import BOARDS
-from portkey_migrate.core.model.losses import LOSSES, Loss
+from portkey_migrate.core.model.findings import FINDINGS, Acceptance
 from portkey_migrate.core.model.plan import PlatformNames
 from portkey_migrate.core.model.relays import DEFAULT_IMAGE, DEFAULT_WAIT, LONGEST_WAIT
 from portkey_migrate.core.plan import times
@@ -318,13 +318,17 @@ class HelperImagesEntry(Entry):
 
 
 def _known_loss(text: str) -> str:
-    name = Loss.parse(text).name
-    if name not in LOSSES:
-        raise ValueError(f"unknown loss{did_you_mean(name, LOSSES)}")
+    name = Acceptance.parse(text).name
+    if name not in FINDINGS:
+        raise ValueError(f"unknown loss{did_you_mean(name, FINDINGS)}")
+    if FINDINGS[name].object is None:
+        raise ValueError("cannot be accepted; `migrate preflight` prints its remedy")
     return text
 
 
-AcceptedLoss = Annotated[str, _matches(r"(app|node)/[^\s:]+:\S+", "should be app/NAME:LOSS or node/NAME:LOSS"), AfterValidator(_known_loss)]
+AcceptedLoss = Annotated[
+    str, _matches(r"(app|node|phase)/[^\s:]+:\S*[^\s:]", "should be a line such as app/NAME:LOSS:OBJECT"), AfterValidator(_known_loss)
+]
 
 
 def _connection_wait(seconds: float) -> float:
@@ -370,8 +374,8 @@ class MigrationFile(Entry):
     edition: int = Field(1, ge=1, description="The edition of the checks for which the plan was written. Later checks only warn of a loss.")
     accept_losses: list[AcceptedLoss] | None = Field(
         None,
-        description="What may stop working with a move. Any other known loss blocks it. Without this key, a loss is only named in the question.",
-        examples=[["app/plex:host-ports"]],
+        description="The losses and risks that may not block a move, as refusals print them. A line without an object covers all objects.",
+        examples=[["app/plex:host-ports:plex"]],
     )
     notify: dict[Name, Annotated[list[Annotated[Name, Field(json_schema_extra={"enum": list(MESSAGE_KINDS)}), _ANY_CASE]], Field(min_length=1)]] = (
         Field(

@@ -31,12 +31,13 @@ from portkey_migrate.core.model import (
     value_at,
 )
 from portkey_migrate.core.model.boards import BOARDS
-from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.core.model.plan import AfterStart, DatabaseSettings
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, COPY_SETTINGS, MOVE, ROLLING, Commands
+from portkey_migrate.core.model.trials import RUN, SKIP
 from portkey_migrate.core.model.ways import COPY, DISK, VolumeSettings
 from portkey_migrate.core.plan import commands, document, home, rules
 from portkey_migrate.core.plan import names as plan_names
+from portkey_migrate.core.plan.accepted import ORDER_WORKS, with_acceptances
 from portkey_migrate.core.plan.document import KEY, Document, Loc
 from portkey_migrate.core.plan.drafts import with_stand_ins
 from portkey_migrate.core.plan.entries import (  # fmt: skip
@@ -153,7 +154,7 @@ class _Loader:
         self.faults += order.faults()
         if migration is None or apps is None or self.faults:
             return None
-        return Plan(
+        plan = Plan(
             name=migration.name,
             timezone=migration.timezone,
             source=_cluster(migration.source),
@@ -182,8 +183,6 @@ class _Loader:
             all_at_once=self.strategy,
             relay_image=migration.relay_image,
             connection_wait=migration.connection_wait,
-            edition=migration.edition,
-            accepted_losses=tuple(map(Loss.parse, migration.accept_losses or ())) if "accept_losses" in migration.model_fields_set else None,
             carried_components=tuple(name for name, choice in migration.components.items() if choice == "carry"),
             copy_kinds=tuple(migration.copy_kinds),
             leave_behind={
@@ -191,6 +190,7 @@ class _Loader:
             },
             pod_files_left_behind=tuple(entry.rstrip("/") for entry in migration.leave_behind.pod_files),
         )
+        return with_acceptances(plan, migration, apps, {name: file for name, _, file in files if file is not None})
 
     def _with_strategy(self, node: Node, apps: Collection[str]) -> Node:
         """If everything moves at once, K3s ends only after all apps were stopped and exported."""
@@ -262,7 +262,7 @@ class _Loader:
             members=members,
             outage=strategy.outage if strategy else defaults.outage if entry.outage is None else entry.outage,
             soak=defaults.soak if entry.soak is None else entry.soak,
-            trial=entry.trial or defaults.trial,
+            trial=SKIP if (entry.trial or defaults.trial) == SKIP else RUN,
             http=entry.http,
             window=strategy.window if strategy else entry.window,
             tell="Not available until everything runs again." if strategy else entry.tell or "",
@@ -279,8 +279,7 @@ class _Loader:
                 for name, volume in entry.volumes.items()
             },
             concurrent_shares=tuple(entry.concurrent_shares),
-            accept_lost_acls=entry.accept_lost_acls,
-            in_memory=entry.in_memory,
+            data_in_memory=tuple(workload for workload, keys in entry.in_memory.items() if keys == "data"),
             keep_replaced_in=entry.keep_replaced_in or "",
             installed=entry.installed,
             called=entry.called,
@@ -307,7 +306,7 @@ class _Loader:
             if check not in aliases.CHECKS_THAT_ARE_TASKS:  # refused when the phase closes
                 self._check(check, doc, ("done-when", n))
         for rule in file.accept:
-            if rule not in (*rules.RULES, rules.ORDER_WORKS):
+            if rule not in (*rules.RULES, ORDER_WORKS):
                 self.faults.append(doc.fault(("accept", rule, KEY), f"unknown warning{did_you_mean(rule, rules.RULES)}", repr(rule)))
         return Phase(
             name=name,
@@ -316,7 +315,6 @@ class _Loader:
             needs=order.read_needs(f"phase/{name}", file.needs, doc, (), self.faults),
             done_when=done_when,
             soak=file.soak,
-            accept=dict(file.accept),
             where=f"{doc.file}:1",
         )
 
@@ -437,8 +435,6 @@ def _node(name: str, entry: NodeEntry, defaults: MachineEntry, doc: Document) ->
         mac=entry.mac or "",
         install_disk=entry.install_disk or "",
         config=entry.config or "",
-        accept_waiting=tuple(entry.accept_waiting),
-        restart_any_time=tuple(entry.restart_any_time),
     )
 
 
@@ -468,7 +464,7 @@ def _snapshot(entry: AppEntry, doc: Document, loc: Loc, faults: list[Fault]) -> 
 
 
 def _places(migration: Document, doubts: int) -> dict[str, str]:
-    keys: list[Loc] = [("source", "pods"), ("target", "pods"), ("target", "vip"), *(("doubts", n) for n in range(doubts))]
+    keys: list[Loc] = [("edition",), ("source", "pods"), ("target", "pods"), ("target", "vip"), *(("doubts", n) for n in range(doubts))]
     return {".".join(map(str, loc)): _where(migration, loc) for loc in keys}
 
 

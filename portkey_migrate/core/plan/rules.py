@@ -11,12 +11,11 @@ from typing import NamedTuple
 
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import CLUSTERS, Plan
+from portkey_migrate.core.model.findings import NEWEST_EDITION, Finding
 from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
 from portkey_migrate.core.text import count
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
-#: With this name, a phase accepts what the check of the same name finds in its order.
-ORDER_WORKS = "plan-can-finish"
 _SURVIVES_ONE_LOSS = 3  # etcd members
 
 
@@ -35,18 +34,34 @@ class PlanWarning(NamedTuple):
 
 def warnings(plan: Plan) -> list[PlanWarning]:
     """All warnings, also those that a phase accepts."""
-    everywhere = {rule: reason for phase in plan.phases for rule, reason in phase.accept.items()}
-    accepted = {phase.name: phase.accept for phase in plan.phases}
-    return [
-        PlanWarning(where, rule, message, phase, (accepted[phase] if phase else everywhere).get(rule, ""))
-        for rule, check in RULES.items()
-        for where, phase, message in check(plan)
-    ]
+    found = []
+    for rule, check in RULES.items():
+        found += [PlanWarning(where, rule, message, phase, _reason(plan, rule, phase)) for where, phase, message in check(plan)]
+    return found
+
+
+def _reason(plan: Plan, rule: str, phase: str) -> str:
+    """Any phase can accept a warning about the whole plan."""
+    findings = [Finding(other.id, "lint", rule) for other in plan.phases if phase in ("", other.name)]
+    return next((line.reason or "in `accept-losses`" for line in reversed(plan.acceptances) if any(map(line.covers, findings))), "")
 
 
 def lint(plan: Plan) -> list[PlanWarning]:
     """Each warning that no phase accepts."""
     return [warning for warning in warnings(plan) if not warning.reason]
+
+
+def notes(plan: Plan) -> Iterator[str]:
+    """Remarks that are no warnings, so that `--strict` goes on passing for the plan of an earlier release."""
+    if 0 < plan.edition < NEWEST_EDITION:
+        yield f"the plan has edition {plan.edition}, so newer findings do not block it. For these, set `edition: {NEWEST_EDITION}`"
+
+
+def _edition_is_known(plan: Plan) -> Iterator[Found]:
+    """It is no fault, because earlier releases have loaded any number."""
+    if plan.edition > NEWEST_EDITION:
+        what = f"this version of `migrate` does not know edition {plan.edition}, and lacks its checks"
+        yield _place(plan, "edition"), "", f"{what}; upgrade `migrate`, or set `edition: {NEWEST_EDITION}`"
 
 
 def _documents_agree(plan: Plan) -> Iterator[Found]:
@@ -153,6 +168,7 @@ def _place(plan: Plan, key: str) -> str:
 RULES: dict[str, Callable[[Plan], Iterator[Found]]] = {
     rule.__name__.strip("_").replace("_", "-"): rule
     for rule in (
+        _edition_is_known,
         _documents_agree,
         _pods_and_services_are_apart,
         _each_cluster_has_its_own_vip,

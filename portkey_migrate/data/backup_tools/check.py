@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
+from typing import Any
 
 from portkey_migrate.apps.assignment.objects import Object, read_cluster
 from portkey_migrate.core import text
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.findings import judged, report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import AppInventory, Ref
-from portkey_migrate.core.model.losses import EDITION_3
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn, worst_of
 from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
@@ -73,8 +75,8 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
 def _of_other_tools(context: Context, places: Sequence[str]) -> Iterator[CheckResult]:
     cluster = read_cluster(context, "source")
     if unread := unread_kinds(cluster):
-        verdict = unknown if context.plan.is_blocked_by(EDITION_3) else warn
-        yield verdict(f"its backups are not known: K3s does not list {listed(unread)}", "apply the roles that `migrate roles` prints")
+        refusal = unknown(f"its backups are not known: K3s does not list {listed(unread)}", "apply the roles that `migrate roles` prints")
+        yield judged(context.plan, [Finding(context.subject, "unknown-backups")], refusal)
         return
     by_claim = context.remembered("backups by claim", lambda: coverage_by_claim(cluster, ONLY_READ))
     unsaved = []
@@ -108,8 +110,8 @@ def _judge(context: Context, coverage: Coverage) -> CheckResult:
     if not coverage.command:
         return warn(what, _BACK_UP, **values)
     fix = [Fix(f"{'correct that, ' if coverage.problem else ''}make a backup, and wait for its end:"), *_lines(context, coverage.command)]
-    if coverage.is_overdue(context.now(), zone) and context.plan.is_blocked_by(EDITION_3):
-        return block(what, [*fix, Fix("to move without one, end its schedule: docs/reference/volumes.md#backups")], **values)
+    if coverage.is_overdue(context.now(), zone):
+        return report(context, "backup", [coverage.claim], what, fix, **values)
     return warn(what, fix, **values)
 
 
@@ -118,7 +120,7 @@ def _lines(context: Context, command: BackupCommand) -> list[Fix]:
     return [Fix(to_copy=f"{first} \\"), Fix(to_copy=f"  {shell_line(command.arguments)}")]
 
 
-def _values(context: Context, coverage: Coverage, zone: str = "") -> dict[str, str]:
+def _values(context: Context, coverage: Coverage, zone: str = "") -> dict[str, Any]:
     limit = _in_hours(coverage.limit(context.now(), zone))
     if coverage.last is None:
         return {"value": "never", "threshold": limit}

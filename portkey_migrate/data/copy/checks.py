@@ -2,33 +2,40 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.losses import known_loss
-from portkey_migrate.core.model.losses import EDITION_6
-from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.model.results import CheckResult, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.data.copy.copies import AGAIN, Pass
 from portkey_migrate.data.copy.steps import NO_RETURN
 
-_LOSS = "copy-back"
 _REMEDY = "let Pods on Talos reach all node ports of K3s (TCP 30000-32767 by default)"
 
 
 @check(
-    losses=(_LOSS,),
     real_case="test_kept_files.py::test_app_is_not_stopped_while_a_firewall_would_stop_its_copy_back",
     when="moving",
     sources="facts/kubernetes#endpoints",
 )
 def copy_back_can_connect(context: Context) -> CheckResult:
     """For each copied volume, the Pod on Talos has reached the one on K3s through a node port, as a rollback would have to."""
+    return worst_of(_problems(context), ok("Pods on Talos reach a node port of K3s", cluster="both"))
+
+
+def _problems(context: Context) -> Iterator[CheckResult]:
     for volume in inventory_of(context).copied:
         result = context.results.get(f"copy-{AGAIN}:source/{volume.label}")
         if result is None or NO_RETURN not in result.values:  # the role of an earlier release cannot read the result of a pass
-            return warn(f"it is not known whether a rollback could copy claim {volume.label} back", cluster="both")
-        if problem := result.values[NO_RETURN]:
+            yield warn(f"it is not known whether a rollback could copy claim {volume.label} back", cluster="both")
+        elif problem := result.values[NO_RETURN]:
             service = Pass(volume.namespace, volume.claim, "source", AGAIN).return_service
-            what = f"a rollback could not copy claim {volume.label} back, because Pods on Talos do not reach {service}: {problem}"
-            return known_loss(context, _LOSS, what, _REMEDY, edition=EDITION_6, cluster="both")
-    return ok("Pods on Talos reach a node port of K3s", cluster="both")
+            cause = f"Pods on Talos do not reach {service}"
+            fix = _REMEDY
+            if service is not None and not context.exists(service):
+                cause = "K3s refuses its Service"
+                fix = f"allow one more Service of type NodePort for each copied volume in namespace {volume.namespace} of K3s"
+            what = f"a rollback could not copy claim {volume.label} back, because {cause}: {problem}"
+            yield report(context, "copy-back", [f"{volume.namespace}/{volume.claim}"], what, fix, cluster="both")

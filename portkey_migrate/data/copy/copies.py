@@ -50,6 +50,8 @@ MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
 COPY_ANYWAY = "portkey-migrate.io/copy-anyway"
 #: In the change for the rollback runbook: the fence is the quota of an earlier release.
 HAS_EARLIER_FENCE = "has-earlier-fence"
+#: How a quota, a webhook or an admission policy refuses an object.
+_NOT_ADMITTED = (HTTPStatus.FORBIDDEN, HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY)
 _BRIEFLY = 15.0  # seconds
 
 
@@ -293,7 +295,12 @@ class Copies(HelperPods):
         if copy.sender == "target" and self._is_confirmed(copy, move):
             request["allow_empty"] = True
         if sent.get("tries_return") and copy.return_service is not None:
-            request["return_port"] = self._open_node_port(copy.return_service, copy.helper, move, part(token, "return-service"))
+            try:
+                request["return_port"] = self._open_node_port(copy.return_service, copy.helper, move, part(token, "return-service"))
+            except SendRefused as refusal:
+                if refusal.status not in _NOT_ADMITTED:
+                    raise
+                request["no_return"] = refusal.message  # the pass itself does not need that Service
         return json.dumps(request)
 
     def _is_confirmed(self, copy: Pass, move: str) -> bool:

@@ -11,6 +11,7 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import SendRefused
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, kept_files, value_at
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, LEFTOVER, LEFTOVER_TEXT, PROGRESS, SEND_AGAIN, CheckResult, block, not_yet, ok, warn
@@ -340,9 +341,13 @@ class CopyVolume(_OfPass):
         line, warnings = status["line"], [status["warning"]] if status["warning"] else []
         if self.copy == LAST and line.get("phase") == "done" and not line.get("sha256"):
             return block("the pass has ended without a comparison of all files")
-        if "lost_acl" in line and not self.copies_back and not (context.app is not None and context.app.accept_lost_acls):
-            remedy = "In phases/apps.yaml, give the volume another `storage-class`, or the app `accept-lost-acls: true`"
-            return block(f"{status['warning']}. Users can lose access to such files, and their group can gain it. {remedy}")
+        if "lost_acl" in line and not self.copies_back:
+            what = f"{status['warning']}. Users can lose access to such files, and their group can gain it"
+            remedy = "give the volume another `storage-class` in phases/apps.yaml"
+            subject = f"app/{context.app.name}" if context.app is not None else ""  # a trial is a subject of its own
+            lost = report(context, "acls", [f"{self.namespace}/{self.claim}"], what, remedy, subject=subject)
+            if not lost.passes:
+                return lost
         values = {"sha256": line.get("sha256") or "", **{name: line[name] for name in ("seconds", "witnesses") if name in line}}
         text = "the volume has its own files again" if self.copy == RESTORE else "the receiver has ended after the comparison of all files"
         if "entries" in line:

@@ -8,7 +8,9 @@ from importlib.resources import files
 from portkey_migrate.apps.assignment.pods import apps_of_pod
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import owner_of
+from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned, file_lines
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.text import listed, shell_line
 from portkey_migrate.data.memory.recognition import CACHE, DATA
@@ -44,8 +46,8 @@ def misnamed(context: Context, containers: Sequence[Container], servers: Sequenc
         return None
     found = {server.container.workload for server in servers}
     idle = {member.name for member in context.inventory.members} - {container.workload for container in containers}
-    for name, stated in context.app.in_memory.items():
-        if stated == DATA and name not in found | idle:
+    for name in context.app.data_in_memory:
+        if name not in found | idle:
             where = f"only in {listed(sorted(found))}" if found else "in no workload of the app"
             fix = FileEdit("correct or delete that entry in phases/apps.yaml")
             return block(f"`in-memory` names {name}, but Redis or Valkey was found {where}", fix, cluster=containers[0].side)
@@ -61,13 +63,15 @@ def refusal(context: Context, server: Server) -> CheckResult:
     """It also refuses a server without keys, because a queue can get one at any moment."""
     container = server.container
     what = f"{server} would be lost, with all that clients add: {server.loss}"
-    give_up: list[str | Fix]
-    if app := _app_of(context, server):
-        give_up = [f"To let the Pod end as it is, set for {app} in phases/apps.yaml:", *file_lines(f"in-memory: {{{container.workload}: {CACHE}}}")]
-    else:
-        entry = f'leave-behind: {{pod-files: ["{container.namespace}/{container.workload}:{server.folders[0]}"]}}'
-        give_up = ["To let the Pod end as it is, add to phases/migration.yaml:", *file_lines(entry)]
-    return block(what, [*_way_to_keep(context, server), *give_up], value=server.keys, cluster=container.side)
+    result = block(what, _way_to_keep(context, server), value=server.keys, cluster=container.side)
+    if _app_of(context, server):
+        return judged(context.plan, [_lost_keys(context, server)], result)
+    entry = f'leave-behind: {{pod-files: ["{container.namespace}/{container.workload}:{server.folders[0]}"]}}'
+    return result.changed(fix=[*result.fixes, "To let the Pod end as it is, add to phases/migration.yaml:", *file_lines(entry)])
+
+
+def _lost_keys(context: Context, server: Server) -> Finding:
+    return Finding(f"app/{_app_of(context, server)}", "in-memory", server.container.workload)
 
 
 def _way_to_keep(context: Context, server: Server) -> list[str | Fix]:
@@ -92,7 +96,7 @@ def _way_to_keep(context: Context, server: Server) -> list[str | Fix]:
 
 def _after_the_mount(context: Context, server: Server) -> str:
     if server.container.side == "target":
-        return "Then let the Pod on Talos end, as follows: K3s starts with the keys in the claim."
+        return "Then let the Pod on Talos end with the line below: K3s starts with the keys in the claim."
     app = _app_of(context, server)
     if not app:
         return ""
@@ -120,8 +124,10 @@ def _command(context: Context, server: Server, action: str, *arguments: str) -> 
 
 
 def _stated(context: Context, server: Server) -> str:
+    if accepts(context.plan, _lost_keys(context, server)):
+        return CACHE
     app = context.app or context.plan.apps.get(_app_of(context, server))
-    return app.in_memory.get(server.container.workload, "") if app else ""
+    return DATA if app and server.container.workload in app.data_in_memory else ""
 
 
 def _app_of(context: Context, server: Server) -> str:

@@ -240,7 +240,8 @@ class VolumeCopy(Program):
             world.folders.compared.add(receiver.data)
         volumes.end_copy(world, receiver.data, 1.0, content=self.content, is_whole=is_last)
         whole = hashlib.sha256(repr(self.content).encode()).hexdigest() if is_last else None
-        more = receiver._end_keeping(world) if is_last else {"no_return": self._why_no_return(world)}  # noqa: SLF001 (a process of the same program)
+        no_return = self.request.get("no_return") or self._why_no_return(world)
+        more = receiver._end_keeping(world) if is_last else {"no_return": no_return}  # noqa: SLF001 (a process of the same program)
         size, self.receiver, self.has_index = self._size(world), None, True
         figures = {"pass": self.request["pass"], "entries": size.files, "bytes": size.bytes, "seconds": round(now - self.asked_at, 2)}
         for side in (self, receiver):

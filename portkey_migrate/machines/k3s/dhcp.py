@@ -15,10 +15,10 @@ from portkey_migrate.apps.workloads.live_entries import live_entries
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import has_to_move, name_of
 from portkey_migrate.core.cluster.programs import running_programs
-from portkey_migrate.core.losses import known_loss
+from portkey_migrate.core.cluster.workloads import owner_of
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.losses import EDITION_6
 from portkey_migrate.core.model.results import CheckResult, warn
 from portkey_migrate.machines.drain import may_wait
 from portkey_migrate.systems.k3s.hosts import hosts_of
@@ -47,18 +47,21 @@ def stopped_servers(context: Context, node: Node, address: str, hardware: Hardwa
     for pod in pods if is_evening else _stopped_by_drain(context, node, pods):
         apps = apps_of_pod(context, "source", pod)
         what = f"{apps[0] if apps else name_of(pod)} serves DHCP, and stops with {'K3s' if is_evening else node.name}"
-        yield _result(context, node, what, f"app/{apps[0]}" if apps else f"node/{node.name}")
+        workload = f"{pod['metadata']['namespace']}/{owner_of(pod)[1] or pod['metadata']['name']}"
+        yield _result(context, node, what, f"app/{apps[0]}" if apps else f"node/{node.name}", workload)
     for listener in listeners:
         if not any(map(listener.belongs_to, pods)):
-            yield _result(context, node, f"{listener.program} serves DHCP on {node.name}, and ends with its old system", f"node/{node.name}")
+            yield _result(
+                context, node, f"{listener.program} serves DHCP on {node.name}, and ends with its old system", f"node/{node.name}", listener.program
+            )
 
 
-def _result(context: Context, node: Node, what: str, subject: str) -> CheckResult:
+def _result(context: Context, node: Node, what: str, subject: str, server: str) -> CheckResult:
     """Proxmox gives a VM its address, so only other machines depend on the server."""
     starting = context.plan.nodes.values() if context.plan.all_at_once is not None else [node]
     if all(machine.vm for machine in starting):
         return warn(f"{what}, so devices get no address from it", _REMEDY)
-    return known_loss(context, "dhcp", f"{what}, but Talos needs DHCP for its first start", _REMEDY, subject=subject, edition=EDITION_6)
+    return report(context, "dhcp", [server], f"{what}, but Talos needs DHCP for its first start", _REMEDY, subject=subject)
 
 
 def _listeners(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[Listener]:

@@ -19,11 +19,11 @@ from portkey_migrate.core.checks import CheckFunction, check
 from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.workloads import containers_of, pod_spec
 from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.findings import judged, report
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Node, Plan, value_at
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import (
     ABOUT_THE_DRAIN,
     FOR_THE_QUESTION,
@@ -135,7 +135,6 @@ def _iso_of(context: Context, node: Node) -> str:
 @check(
     real_case=f"{_CASES}::test_network_that_talos_would_not_get_is_refused",
     reads=("hosts", "source"),
-    losses=("tunnels", "dhcp"),
     sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers, facts/k3s#dhcp-servers",
 )
 @of_each_machine
@@ -164,7 +163,8 @@ def _wifi(plan: Plan, node: Node, address: str, hardware: Hardware) -> Iterator[
             yield block(f"{node.name} has its address on the Wi-Fi card {card.name}, and Talos has no Wi-Fi", fix)
         elif lost := [own for own in card.addresses if not network.with_prefix(wired, own.partition("/")[0])]:
             why = f"only the Wi-Fi card {card.name} connects {node.name} to the network of {', '.join(lost)}, and Talos has no Wi-Fi"
-            yield (block if plan.is_blocked_by(EDITION_2) else warn)(why, "connect that network by cable, or disconnect the card if no app needs it")
+            fix = "connect that network by cable, or disconnect the card if no app needs it"
+            yield judged(plan, [Finding(f"node/{node.name}", "wifi", card.name)], block(why, fix))
 
 
 def _lost_links(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
@@ -180,7 +180,7 @@ def _lost_links(context: Context, node: Node, address: str, hardware: Hardware) 
         elif network.is_patched(node, context.plan):
             yield warn(f"{lost}, unless your patches have it")
         elif link.kind in TUNNELS:
-            yield known_loss(context, "tunnels", lost, patch, subject=f"node/{node.name}")
+            yield report(context, "tunnels", [link.name], lost, patch, subject=f"node/{node.name}")
         else:
             yield block(lost, patch)
 

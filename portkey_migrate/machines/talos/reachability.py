@@ -13,10 +13,10 @@ from portkey_migrate.apps.storage.nfs import file_servers
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix, file_lines
 from portkey_migrate.core.model import Node, value_at
 from portkey_migrate.core.model.hardware import Hardware
-from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import ON_MACHINE, CheckResult, block, ok, warn
 from portkey_migrate.machines.talos.installation import NAME_A_TIME_SERVER, addresses_of_k3s, installer_hosts, of_each_machine
 from portkey_migrate.systems.k3s import probes
@@ -44,7 +44,7 @@ def machine_reaches_what_talos_needs(context: Context, node: Node, address: str,
             results = [*probe()]
         except probes.CannotTry as reason:
             results = [warn(f"the {what} was not tried, because {reason}")]
-        yield from (result.changed(values={ON_MACHINE: node.name}) for result in results)
+        yield from (result.changed(values={**result.values, ON_MACHINE: node.name}) for result in results)
 
 
 class _Machine:
@@ -151,14 +151,13 @@ class _Machine:
         if probes.with_the_time(self._read, addresses):
             yield ok("a time server answers")
             return
-        # The ISO can learn of another server by DHCP, and `talos-gets-the-time` finds that out before the disk is erased.
-        is_certain = is_chosen or plan.is_blocked_by(EDITION_2)
         why = f"Talos would get no time from {', '.join(servers)} (UDP port 123), and would not start Kubernetes"
         fix = [Fix("correct the time servers in your files for Talos")] if is_chosen else NAME_A_TIME_SERVER
         if self._answering_servers and not found:
             why = f"{self._name_server} has no address for {', '.join(servers)}, from which Talos gets the time"
             fix = [self._another_name_server(), Fix("or, if the name server is right:"), *fix]
-        yield (block if is_certain else warn)(why, fix)
+        # The ISO can learn of another server by DHCP, and `talos-gets-the-time` finds that out before the disk is erased.
+        yield block(why, fix) if is_chosen else report(self._context, "time-server", servers, why, fix, subject=f"node/{self._node.name}")
 
     def _addresses_of(self, hosts: Sequence[str]) -> list[Sequence[str]]:
         """Without a name server that can be asked, the old system looks the hosts up."""

@@ -6,14 +6,13 @@ from collections.abc import Callable
 
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Hint, arguments
-from portkey_migrate.core.model.results import block
 from portkey_migrate.core.model.trials import RUN
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.engine.execution import Execution
-from portkey_migrate.moves.engine.planned_trial import how_to_accept
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.trial_run import TrialRun
+from portkey_migrate.moves.engine.trial_statements import accepts_failure, failed_trials
 from portkey_migrate.moves.recipes.all_at_once import BEGIN, EXPORT
 
 
@@ -38,7 +37,7 @@ def _refuse_after_failure(subjects: Subjects) -> None:
     failed = []
     for app in subjects.plan.apps.values():
         trial = trials.get(f"app/{app.name}")
-        if app.trial == RUN and trial is not None and trial.failure is not None:
+        if app.trial == RUN and trial is not None and trial.failure is not None and not accepts_failure(subjects.plan, app):
             failed.append((app, trial.failure))
     if not failed:
         return
@@ -49,5 +48,5 @@ def _refuse_after_failure(subjects: Subjects) -> None:
         safe="All apps still run on K3s.",
         hint=[*(Hint(f"migrate try app {app.name}", "after a repair") for app, _ in failed), Hint("migrate advance", "afterwards")],
         check="trial",
-        result=block(why, [how_to_accept(app) for app, _ in failed]),
+        result=failed_trials(subjects.plan, [app for app, _ in failed], why),
     )

@@ -1,12 +1,12 @@
 """The trial that the key `trial` of the plan asks for before a downtime: whether it runs, and whether the move goes on after it.
 
-| the app's latest trial | `trial: run` | `trial: accept-failure` |
+| the app's latest trial | by default | if the plan accepts a failure |
 |---|---|---|
 | none, interrupted, refused, or no longer current | a trial runs | a trial runs |
 | passed or inconclusive | the move goes on | the move goes on |
 | failed | a trial runs, because the app may be repaired | the move goes on |
 
-With `run`, the move is then refused if the latest verdict is a failure. So a trial that cannot run does not undo one that has failed.
+By default, the move is then refused if the latest verdict is a failure. So a trial that cannot run does not undo one that has failed.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from collections.abc import Sequence
 from datetime import timedelta
 
 from portkey_migrate.core.errors import Blocked, LogExcerpt
-from portkey_migrate.core.hints import FileEdit, Hint, arguments
+from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import App
-from portkey_migrate.core.model.results import block
-from portkey_migrate.core.model.trials import ACCEPT_FAILURE, COPY_LIMIT, PASSED, TrialResult
+from portkey_migrate.core.model.trials import COPY_LIMIT, PASSED, TrialResult
 from portkey_migrate.journal.trials import RecordedTrial
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
+from portkey_migrate.moves.engine.trial_statements import accepts_failure, failed_trials
 from portkey_migrate.moves.trial.volumes import CopyForTrial
 
 #: The data of an app and the nodes of Talos change, and no check shows whether that matters for its start.
@@ -33,11 +33,11 @@ def try_before_downtime(run: TrialRun, app: App) -> None:
     journal = run.subjects.journal
     trial = journal.latest_trials().get(run.app)
     logs: Sequence[LogExcerpt] = ()
-    if trial is None or not _is_current(run, trial) or _unaccepted_failure(app, trial):
+    if trial is None or not _is_current(run, trial) or _unaccepted_failure(run, app, trial):
         ended = run.run(_copy_limit(run, trial))
         logs = ended.logs if isinstance(ended, Judged) else ()
         trial = journal.latest_trials()[run.app]
-    if failure := _unaccepted_failure(app, trial):
+    if failure := _unaccepted_failure(run, app, trial):
         raise _refusal(run, app, failure, trial.obstacle, logs)
     run.execution.say({"event": "note", "text": _note(run.app, trial)})
 
@@ -48,8 +48,8 @@ def _is_current(run: TrialRun, trial: RecordedTrial) -> bool:
     return trial.result is not None and not was_down and timedelta() <= run.subjects.ports.clock.now() - trial.at < _CURRENT_FOR
 
 
-def _unaccepted_failure(app: App, trial: RecordedTrial) -> TrialResult | None:
-    return trial.failure if app.trial != ACCEPT_FAILURE else None
+def _unaccepted_failure(run: TrialRun, app: App, trial: RecordedTrial) -> TrialResult | None:
+    return None if accepts_failure(run.subjects.plan, app) else trial.failure
 
 
 def _copy_limit(run: TrialRun, trial: RecordedTrial | None) -> int:
@@ -68,10 +68,6 @@ def _note(app: str, trial: RecordedTrial) -> str:
     return " ".join([f"Warning: the trial of {app} {trial.summary}.", *trial.result.sentences])
 
 
-def how_to_accept(app: App) -> FileEdit:
-    return FileEdit(f"repair it on K3s. To move it as it is, set this under `{app.name}:` in {app.where}", f"trial: {ACCEPT_FAILURE}")
-
-
 def _refusal(run: TrialRun, app: App, failure: TrialResult, obstacle: str, logs: Sequence[LogExcerpt]) -> Blocked:
     """`obstacle`: why the trial could not be repeated; "" if it has just failed."""
     why = " ".join([*failure.sentences, *([f"It could not be tried again: {obstacle}."] if obstacle else [])])
@@ -84,6 +80,6 @@ def _refusal(run: TrialRun, app: App, failure: TrialResult, obstacle: str, logs:
         safe=run.state_afterwards,
         hint=hints,
         check="trial",
-        result=block(why, how_to_accept(app)),
+        result=failed_trials(run.subjects.plan, [app], why),
         log_excerpts=logs,
     )

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import App
+from portkey_migrate.core.model import App, Plan
+from portkey_migrate.core.model.findings import Finding
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.model.tasks import ROLLING
-from portkey_migrate.core.model.trials import ACCEPT_FAILURE, FAILED, INCONCLUSIVE, SKIP
+from portkey_migrate.core.model.trials import FAILED, INCONCLUSIVE, SKIP
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.journal.trials import RecordedTrial
@@ -28,6 +31,14 @@ def why_never_tried(subjects: Subjects, subject: Subject) -> str:
     return "the lab runs no code of an app" if subjects.journal.world.startswith("lab") else ""
 
 
+def accepts_failure(plan: Plan, app: App) -> bool:
+    return accepts(plan, Finding(f"app/{app.name}", "trial"))
+
+
+def failed_trials(plan: Plan, apps: list[App], why: str) -> CheckResult:
+    return judged(plan, [Finding(f"app/{app.name}", "trial") for app in apps], block(why, "repair it on K3s"))
+
+
 def for_the_question(subjects: Subjects, subject: Subject) -> list[str]:
     """Sentences for the question before a downtime or a switchover."""
     if subject.method == BEGIN.name:
@@ -37,7 +48,7 @@ def for_the_question(subjects: Subjects, subject: Subject) -> list[str]:
     if trial is None or trial.result is None:
         obstacle = trial.obstacle if trial is not None else why_never_tried(subjects, subject)
         return [f"Its trial on Talos was skipped: {obstacle.rstrip('.')}."] if app is not None and obstacle else []
-    if trial.result.outcome == FAILED and app is not None and app.trial == ACCEPT_FAILURE:
+    if trial.result.outcome == FAILED and app is not None and accepts_failure(subjects.plan, app):
         return ["Its last trial failed, which the plan accepts."]
     return [f"Its last trial {trial.summary}.", *(trial.result.sentences[:1] if trial.result.outcome == INCONCLUSIVE else ())]
 
@@ -46,15 +57,15 @@ def _about_all_apps(subjects: Subjects) -> list[str]:
     trials = subjects.journal.latest_trials()
     if not trials:
         return ["No app was tried."]
-    apps = grouped((_outcome(app, trials.get(f"app/{name}")), name) for name, app in subjects.plan.apps.items())
+    apps = grouped((_outcome(subjects.plan, app, trials.get(f"app/{name}")), name) for name, app in subjects.plan.apps.items())
     return [*(f"{outcome}: {listed(names, len(names))}." for outcome, names in sorted(apps.items(), reverse=True)), "Talos itself was not tried."]
 
 
-def _outcome(app: App, trial: RecordedTrial | None) -> str:
+def _outcome(plan: Plan, app: App, trial: RecordedTrial | None) -> str:
     if trial is None or trial.last_verdict is None:
         return "Not tried"
     result = trial.last_verdict.result
-    if result.outcome == FAILED and app.trial == ACCEPT_FAILURE:
+    if result.outcome == FAILED and accepts_failure(plan, app):
         return "Trial on K3s failed, which the plan accepts"
     return f"Trial on K3s {result.outcome}{', without some data or devices' if result.lacked_mounts else ''}"
 
@@ -66,4 +77,5 @@ def for_the_preview(subjects: Subjects, subject: Subject) -> str:
         return ""
     if obstacle := why_never_tried(subjects, subject):
         return f"none, because {obstacle}"
-    return f"before the downtime, if one can run. {'The plan accepts a failure' if app.trial == ACCEPT_FAILURE else 'A failure stops the move'}"
+    after_failure = "The plan accepts a failure" if accepts_failure(subjects.plan, app) else "A failure stops the move"
+    return f"before the downtime, if one can run. {after_failure}"

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 from typing import Any
 from urllib.parse import urlsplit
@@ -19,10 +18,9 @@ from portkey_migrate.apps.objects.patch_commands import kubectl_lines
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, containers_of, pod_spec
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, Fixes
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Member, Plan, value_at
-from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import shell_word
@@ -32,14 +30,12 @@ from portkey_migrate.traffic.external_dns import host_names
 
 Spec = Mapping[str, Any]
 
-IMAGES = "images"  # the name of the known loss
 _WEB_PORTS = (80, 443)
 
 
 @check(
     real_case="test_day_before.py::test_each_refusal_ends_with_its_remedy",
     reads=("source",),
-    losses=(IMAGES,),
     sources="facts/kubernetes#image-pulls",
 )
 @of_each_app
@@ -74,22 +70,23 @@ def _problems(context: Context, member: Member, spec: Spec) -> Iterator[CheckRes
         what = f"{member.kind} {member.name} takes {image} from"
         if is_from_disk(context, member, container):
             is_certain = container.get("imagePullPolicy") == "Never"
-            yield lost_image(context, f"{what} the disk of K3s, so Talos would lack it", save_image(context, member, image), is_certain=is_certain)
+            yield lost_images(
+                context, [image], f"{what} the disk of K3s, so Talos would lack it", save_image(context, member, image), is_certain=is_certain
+            )
         elif (parsed := parse(image)) and _is_on_k3s(context, parsed.host):
             registry = _app_at(context, parsed.host)
             if registry in ("", context.subject):
-                yield lost_image(context, f"{what} a registry on K3s, which no other app brings to Talos", save_image(context, member, image))
+                yield lost_images(
+                    context, [image], f"{what} a registry on K3s, which no other app brings to Talos", save_image(context, member, image)
+                )
             elif _start_of(context.plan, registry) >= _start_of(context.plan, context.subject):
                 advice = FileEdit(f"in the phase of the evening, move this item to a line of its own, before {context.subject} starts:")
                 line = FileEdit(to_copy=f"- {{ app: {registry.removeprefix('app/')}, to: protected }}")
-                yield lost_image(context, f"{what} {registry}, which does not start before it", [advice, line])
+                yield lost_images(context, [image], f"{what} {registry}, which does not start before it", [advice, line])
 
 
-def lost_image(context: Context, what: str, fix: Fixes, *, is_certain: bool = False) -> CheckResult:
-    """`is_certain`: the move would fail, so a plan without `accept-losses` is blocked too."""
-    if is_certain and context.plan.accepted_losses is None:
-        context = replace(context, plan=replace(context.plan, accepted_losses=()))
-    return known_loss(context, IMAGES, what, fix, edition=1 if is_certain else EDITION_2, cluster="source")
+def lost_images(context: Context, images: Iterable[str], what: str, fix: Fixes, *, is_certain: bool = False) -> CheckResult:
+    return report(context, "images", images, what, fix, is_certain=is_certain, cluster="source")
 
 
 def save_image(context: Context, member: Member, name: str) -> list[Fix]:

@@ -29,7 +29,7 @@ from portkey_migrate.core.items import Check, Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member
 from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
 from portkey_migrate.core.steps import inventory_of
-from portkey_migrate.moves.evening.image_sources import IMAGES, is_from_disk, lost_image, save_image, specs_of
+from portkey_migrate.moves.evening.image_sources import is_from_disk, lost_images, save_image, specs_of
 
 _OF_THE_POD = ("nodeName", "nodeSelector", "tolerations", "serviceAccountName", "imagePullSecrets")
 #: Each profile of Pod Security allows such a container.
@@ -87,17 +87,19 @@ class AskRegistries(MakePlaceholder):
 
     def _not_asked(self, why: str, context: Context) -> CheckResult:
         what = f"it is unknown whether a registry has the images of {self.workload} {self.member}: {why}"
-        return lost_image(context, what, f"let K3s run one more Pod in namespace {self.namespace}")
+        images = images_to_pull(context, self._member(context)).values()
+        return lost_images(context, images, what, f"let K3s run one more Pod in namespace {self.namespace}")
 
     def _failed_pull(self, pod: Spec, problem: str, context: Context) -> CheckResult:
         member = self._member(context)
         own_names = images_to_pull(context, member)
         fix = [Fix("if the registry is down or refuses the login, correct that. If it has dropped this build, name a digest that it has")]
-        for container in pod["spec"]["containers"]:
-            if container["name"] not in image_ids(pod):
-                fix += save_image(context, member, own_names.get(container["image"], container["image"]))
+        unpulled = (container["image"] for container in pod["spec"]["containers"] if container["name"] not in image_ids(pod))
+        images = [own_names.get(image, image) for image in unpulled]
+        for image in images:
+            fix += save_image(context, member, image)
         what = f"Talos could not pull an image of {self.workload} {self.member}, because K3s cannot: {problem}"
-        return lost_image(context, what, fix, is_certain=pins_images(inventory_of(context)))
+        return lost_images(context, images, what, fix, is_certain=pins_images(inventory_of(context)))
 
 
 @check(
@@ -105,7 +107,6 @@ class AskRegistries(MakePlaceholder):
     when="moving",
     reads=("source",),
     timeout=LONGEST_PULL,
-    losses=(IMAGES,),
     sources="facts/kubernetes#placeholders",
 )
 def registries_have_the_images(context: Context) -> CheckResult:

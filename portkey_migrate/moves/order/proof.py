@@ -13,22 +13,23 @@ from portkey_migrate.apps.nodes.architectures import LOSS, read_builds
 from portkey_migrate.apps.nodes.on_talos import named_nodes
 from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.apps.nodes.talos_nodes import patch_lines, planned_nodes, talos_nodes
+from portkey_migrate.apps.nodes.waiting import unaccepted_waits
 from portkey_migrate.apps.objects.patch_commands import kubectl_lines
 from portkey_migrate.apps.workloads.node_demands import label_node
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable, Usage
+from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
-from portkey_migrate.core.model import PhaseItem
-from portkey_migrate.core.model.losses import EDITION_3, Loss
-from portkey_migrate.core.model.results import CheckResult, block, ok, warn
-from portkey_migrate.core.plan.rules import ORDER_WORKS
+from portkey_migrate.core.model import PhaseItem, Plan
+from portkey_migrate.core.model.findings import Finding
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.soaks import SoakClock
 from portkey_migrate.core.text import duration, listed
 from portkey_migrate.machines.drain import k3s_is_unused
 from portkey_migrate.machines.talos.disks import disk_sizes, volume_sizes
 from portkey_migrate.machines.talos.steps import BOOTSTRAP
-from portkey_migrate.moves.order.needs import Needs
-from portkey_migrate.moves.order.room import TOO_SMALL, NamedMachineError, ObstacleError, Room, is_among
+from portkey_migrate.moves.order.needs import Needs, Pod
+from portkey_migrate.moves.order.room import TOO_SMALL, Group, NamedMachineError, ObstacleError, Room, WaitingError
 from portkey_migrate.moves.state_machines.app import STATES
 
 TWO_CONTROL_PLANES = "Talos has two control planes for {}, and its API stops if either is lost"
@@ -49,16 +50,23 @@ def prove(context: Context) -> CheckResult:
             sizes = volume_sizes(context, plan).items()
             needs.sizes = {volume.folder or f"{volume.namespace}/{volume.claim}": size for volume, size in sizes if size is not None}
             needs.disks = disk_sizes(context, plan)
-    if plan.is_blocked_by(EDITION_3):
-        apps = (app for app in plan.apps if app not in moved and Loss(f"app/{app}", LOSS) not in (plan.accepted_losses or ()))
+    if plan.knows(LOSS):
+        apps = (app for app in plan.apps if app not in moved and not accepts(plan, Finding(f"app/{app}", LOSS)))
         workloads = chain.from_iterable(needs.assignment.apps[app].workloads for app in apps)
-        needs.builds = read_builds(context, needs.assignment, workloads, [*talos_nodes(context), *planned_nodes(context)])
+        builds = read_builds(context, needs.assignment, workloads, [*talos_nodes(context), *planned_nodes(context)])
+        # `images-fit-the-machines` still refuses another app that has an accepted image.
+        needs.builds = {image: found for image, found in builds.items() if not _is_accepted(plan, image)}
     return follow(needs, reached, partial(_share_a_label, context))
+
+
+def _is_accepted(plan: Plan, image: str) -> bool:
+    subjects = {line.subject for line in plan.acceptances if line.name == LOSS and line.object}
+    return any(accepts(plan, Finding(subject, LOSS, image)) for subject in subjects)
 
 
 def _join_without_bootstrap(context: Context) -> CheckResult | None:
     """`talos-is-bootstrapped` would demand that task only after the first disk was erased."""
-    if context.has_target or not context.plan.is_blocked_by(EDITION_3):
+    if context.has_target or not context.plan.knows("missing-task"):
         return None
     rows = chain.from_iterable(phase.items for phase in context.plan.phases)
     for item in chain.from_iterable(rows):
@@ -91,7 +99,7 @@ def follow(needs: Needs, reached: Callable[[str, str], bool], remedy: _Remedy = 
     if (if_full := _Walk(needs, reached, remedy).result()).passes:
         return if_full
     measured = _Walk(replace(needs, counts_claims=False), reached, remedy).result()
-    return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.fixes) if measured.passes else measured
+    return warn(f"if the volumes are as large as their claims, {if_full.message}", if_full.remedies) if measured.passes else measured
 
 
 @dataclass
@@ -109,26 +117,38 @@ class _Walk:
         self._room.uncommitted = frozenset(app for app in self.needs.apps if f"app/{app}" in ahead)
 
     def result(self) -> CheckResult:
-        accepted = ""
+        warnings: list[CheckResult] = []
         for phase in self._plan.phases:
             for row in phase.items:
                 for item in self._steps(row):
                     try:
                         self._take(item)
                     except ObstacleError as obstacle:
-                        what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
-                        if ORDER_WORKS not in phase.accept:
-                            lines = self.remedy(obstacle) if isinstance(obstacle, NamedMachineError) else ()
-                            return block(what, lines or obstacle.ways_out(self.needs), cluster="both")
-                        accepted = accepted or f"{phase.id} accepts that {what}"
+                        result = self._judged(obstacle, phase.id, item)
+                        if not result.passes:
+                            return result
+                        warnings = warnings or [result]  # later obstacles can follow from the first
                     self._done.add((item.subject, item.to))
                 for item in row:
                     if _includes(item, "committed"):
                         self._clock.wait_for(item.subject)
             self._clock.now += phase.soak
-        if doubts := "; ".join(filter(None, (accepted, self._never_committed(), self._two_control_planes(), self._small_control_planes()))):
-            return warn(doubts, cluster="both")
-        return ok("both clusters have room at each point of the plan", cluster="both")
+        doubts = (self._never_committed(), self._two_control_planes(), self._small_control_planes())
+        warnings += [warn(doubt, cluster="both") for doubt in doubts if doubt]
+        return worst_of(warnings, ok("both clusters have room at each point of the plan", cluster="both"))
+
+    def _judged(self, obstacle: ObstacleError, phase: str, item: PhaseItem) -> CheckResult:
+        """Pods that would wait get the lines that their drain needs too."""
+        findings = [Finding(phase, "order", item.subject)]
+        if isinstance(obstacle, WaitingError) and not accepts(self._plan, findings[0]):
+            findings = [*chain.from_iterable(self._unaccepted_waits(obstacle.machine, group, pod) for group, pod in obstacle.pods)]
+        lines = self.remedy(obstacle) if isinstance(obstacle, NamedMachineError) else ()
+        what = f"the plan stops at {item.subject} ({item.where}): {obstacle.what}"
+        return judged(self._plan, findings, block(what, lines or obstacle.ways_out(self.needs), cluster="both"))
+
+    def _unaccepted_waits(self, machine: str, group: Group, pod: Pod) -> list[Finding]:
+        _, app = group
+        return unaccepted_waits(self._plan, machine, [app] if app else [], pod.workload.namespace, pod.workload.name)
 
     def _steps(self, row: Sequence[PhaseItem]) -> list[PhaseItem]:
         """The apps of a row all have the Pods of their copies before one moves, and all move before one is committed."""
@@ -157,7 +177,7 @@ class _Walk:
                 raise ObstacleError(f"{machine} becomes a worker, and Talos has no control plane yet", "convert a control plane first")
         if self._plan.all_at_once is None and node.new is None and state != "k3s":
             is_unused = k3s_is_unused(self._plan, self.needs.assignment, self._reached)
-            room.leave(machine, lambda group, pod: is_unused or is_among(node.accept_waiting, group, pod))
+            room.leave(machine, lambda group, pod: is_unused or not self._unaccepted_waits(machine, group, pod))
 
     def _reached(self, subject: str, state: str) -> bool:
         return (subject, state) in self._done or self.reached_before(subject, state)

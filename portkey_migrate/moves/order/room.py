@@ -41,6 +41,15 @@ class ObstacleError(Exception):
         return ", ".join([*ways, f"or {last}"]) if ways else last
 
 
+class WaitingError(ObstacleError):
+    """The drain of a machine leaves these Pods without a node."""
+
+    def __init__(self, what: str, machine: str, pods: list[tuple[Group, Pod]]) -> None:
+        super().__init__(what, "commit more apps first", "add a machine", _AT_ONCE)
+        self.machine = machine
+        self.pods = pods
+
+
 class NamedMachineError(ObstacleError):
     """An app from GitOps selects a machine of K3s by its name, and has to start on another one."""
 
@@ -165,7 +174,7 @@ class Room:
                 raise ObstacleError(what, "let it run on another machine too")
             if not may_wait(group, pod):
                 what = f"K3s ({listed([*self.k3s.free])}) has no room for {_described(group, pod)}: {why}"
-                raise ObstacleError(what, "commit more apps first", "name what may be down in `accept-waiting`", "add a machine", _AT_ONCE)
+                raise WaitingError(what, machine, [(group, pod) for group, pod, _ in waiting])
         return sorted({app or pod.workload.namespace for (_, app), pod, _ in waiting})
 
     def _has_data(self, machine: str, kept: Mapping[str, str]) -> ObstacleError:

@@ -10,11 +10,11 @@ from portkey_migrate.apps.platform.provided import add_task, counting_on_tasks, 
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError
+from portkey_migrate.core.findings import accepts, judged
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Node, NodeInventory, Plan
-from portkey_migrate.core.model.losses import EDITION_3
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import LOSS, CheckResult, block, skip, unknown, warn, worst_of
-from portkey_migrate.core.plan.rules import ORDER_WORKS
 from portkey_migrate.machines.k3s import etcd, hosts
 from portkey_migrate.machines.proxmox import checks as proxmox
 from portkey_migrate.machines.proxmox import snapshots
@@ -48,7 +48,7 @@ def obstacles_of_other_machines(context: Context) -> Iterator[CheckResult]:
     for check in _OF_A_VM if plan.all_at_once is not None else (*_OF_A_MACHINE, *_OF_A_VM, hosts.vm_can_be_changed):
         for node in (node for node in plan.nodes.values() if node != context.node):
             if not (result := _of_one(check, context, node)).passes:
-                yield _weighed(result.changed(message=f"the plan stops at node/{node.name}: {result.message}"), plan, node)
+                yield _weighed(result.changed(message=f"the plan stops at node/{node.name}: {result.message}"), plan, node, check)
     if plan.all_at_once is not None and plan.vms and not (result := _before_the_first(snapshots.vm_snapshot_exists)(context)).passes:
         yield result
 
@@ -60,7 +60,7 @@ def not_checked(plan: Plan, error: MigrateError) -> CheckResult:
 
 def machines_block(plan: Plan) -> bool:
     """In one evening, a machine that is refused would keep all apps down."""
-    return plan.all_at_once is not None or plan.is_blocked_by(EDITION_3)
+    return plan.all_at_once is not None or plan.knows("later-machine")
 
 
 def _for_all(check: CheckDefinition) -> CheckDefinition:
@@ -68,7 +68,11 @@ def _for_all(check: CheckDefinition) -> CheckDefinition:
         if check not in _OF_A_VM and (together := check(context)).passes:
             is_only_unasked = check is installation.installer_image_exists and together.verdict == "warn"  # each conversion says so
             return skip(together.message) if is_only_unasked else together
-        results = (_weighed(_of_one(check, context, node), context.plan, node) for node in context.plan.nodes.values())
+        results = []
+        for node in context.plan.nodes.values():
+            result = _of_one(check, context, node)
+            # No line for `later-machine` is offered here, because it would not help the machine whose turn it is.
+            results.append(_weighed(result, context.plan, node, check).changed(fix=result.fixes))
         return worst_of(results, skip("the plan has no machine"))
 
     run.__doc__ = check.summary
@@ -95,12 +99,14 @@ def _surveyed(context: Context, node: Node) -> NodeInventory | None:
     return NodeInventory(node.name, address, server=is_server(on_k3s), other_servers=(address,), labels=labels_of(on_k3s), hardware=hardware)
 
 
-def _weighed(result: CheckResult, plan: Plan, node: Node) -> CheckResult:
-    """The phase of a machine can accept an obstacle that its owner will remove in time."""
-    phase = next((phase for phase in plan.phases if phase.name == plan.phase_of(f"node/{node.name}")), None)
-    can_wait = plan.all_at_once is None and (phase is None or ORDER_WORKS in phase.accept)
-    only_warns = can_wait or not (machines_block(plan) or LOSS in result.values)
-    return result.changed(verdict="warn") if only_warns and not result.passes else result
+def _weighed(result: CheckResult, plan: Plan, node: Node, check: CheckDefinition) -> CheckResult:
+    """The plan can accept an obstacle that its owner will remove before the turn of the machine. A loss has a line of its own."""
+    finding = Finding(f"node/{node.name}", "later-machine", check.id)
+    if result.passes or plan.all_at_once is not None:
+        return result
+    if not plan.phase_of(finding.subject):
+        return result.changed(verdict="warn")
+    return result if LOSS in result.values and not accepts(plan, finding) else judged(plan, [finding], result)
 
 
 # ---- the tasks that a conversion demands ----

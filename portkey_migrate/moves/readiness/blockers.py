@@ -8,7 +8,6 @@ from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import App
-from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import block
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.moves import kinds, registry
@@ -37,7 +36,7 @@ def blockers(subjects: Subjects, checks: Sequence[str] = _LASTING) -> dict[str, 
 def stranded_apps(subjects: Subjects) -> dict[str, str]:
     """The apps that have workloads on K3s and cannot move, each with the first reason. An entry that selects nothing keeps nothing there."""
     apps = read_assignment(subjects.phase_context("K3s")).apps
-    lasting = blockers(subjects, (*_LASTING, *_DEMAND_A_COMMIT) if subjects.plan.is_blocked_by(EDITION_3) else _LASTING)
+    lasting = blockers(subjects, (*_LASTING, *_DEMAND_A_COMMIT) if subjects.plan.knows("later-commit") else _LASTING)
     failed = {app.name: lasting[app.name] or _before_common_stop(subjects, app) for app in _apps(subjects)}
     return {name: records[0].result.message for name, records in failed.items() if records and apps[name].workloads}
 

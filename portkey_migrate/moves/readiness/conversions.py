@@ -18,7 +18,6 @@ from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.shared_context import SharedContext
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import PhaseItem, Plan
-from portkey_migrate.core.model.losses import EDITION_6
 from portkey_migrate.core.model.tasks import MOVE_INGRESS_ADDRESS
 from portkey_migrate.journal.rows import CheckRecord, Subject
 from portkey_migrate.machines.k3s.local_data import WAITS_FOR_APPS
@@ -85,7 +84,7 @@ class Turn:
     def blocks(self) -> bool:
         """Whether a refusal counts already. In one evening, it would come when all apps are down. An older plan keeps its exit status."""
         is_due = self.plan.all_at_once is not None or not (self.apps or self.machines)
-        return is_due and self.plan.is_blocked_by(EDITION_6)
+        return is_due and self.plan.knows("next-conversion")
 
     def can_decide(self, check: str) -> bool:
         found = {_APP: self.apps, _MACHINE: self.machines, _DRAIN: self.machines.intersection(self.plan.k3s_machines)}

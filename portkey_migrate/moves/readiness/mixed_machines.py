@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from portkey_migrate.apps.assignment.objects import Object
@@ -19,10 +20,9 @@ from portkey_migrate.apps.workloads.node_demands import repelling_taints, select
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import pod_spec
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix, back_to_planned
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import FOR_THE_EVENING, FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -41,7 +41,6 @@ class _Start(NamedTuple):
 @check(
     real_case="test_plan_remedies.py::test_image_gets_its_machine",
     needs_target=False,
-    losses=(LOSS,),
     sources="facts/kubernetes#architectures-of-images",
 )
 def images_fit_the_machines(context: Context) -> CheckResult:
@@ -116,7 +115,8 @@ def _wrong_machine(context: Context, start: _Start, builds: Mapping[str, Builds]
         fix = [Fix(f"{machine}give {workload} an image that is also built for {architecture_of(wrong[0])}")]
     if context.node is None and talos_runs(context) and context.exists(start.workload.ref("target")):
         fix.append(Fix("after a change to the workload, remove the copy that Talos has", back_to_planned(context.subject)))
-    return known_loss(context, LOSS, what, fix, subject=start.subject, edition=EDITION_3, cluster="both")
+    images = chain.from_iterable(lacking_images(start.spec, node, builds) for node in wrong)
+    return report(context, LOSS, images, what, fix, subject=start.subject, cluster="both")
 
 
 def _select(context: Context, workload: ObjectKey, architectures: Sequence[str]) -> list[Fix]:
@@ -150,7 +150,7 @@ def _databases_of_32_bits(context: Context) -> Iterator[CheckResult]:
         if member.label in servers and narrow.intersection(nodes_of(context.pods(member.ref("source")))):
             what = f"PostgreSQL in {member.kind} {member.name} runs on 32-bit ARM, and its 64-bit build on Talos refuses these files"
             fix = "restore a dump into a PostgreSQL on a 64-bit machine first, or move the app by hand (`migrate adopt`)"
-            yield known_loss(context, LOSS, what, fix, edition=EDITION_3, cluster="both")
+            yield report(context, LOSS, [f"{member.kind}/{member.label}"], what, fix, cluster="both")
 
 
 def _name(node: Object) -> str:

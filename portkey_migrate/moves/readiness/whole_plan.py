@@ -17,7 +17,6 @@ from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.machines.k3s.local_data import data_on_machines_is_in_the_plan
@@ -65,7 +64,7 @@ def plan_can_finish(context: Context) -> CheckResult:
 def _applications_reach_talos(context: Context) -> CheckResult:
     """`target-gitops-is-paused` can demand them only once Talos exists. It is a warning, because a task of the owner's own can bring them too."""
     plan = context.plan
-    if context.has_target or not context.uses("target", ARGOCD) or not plan.is_blocked_by(EDITION_3):
+    if context.has_target or not context.uses("target", ARGOCD) or not plan.knows("missing-task"):
         return skip("Talos is asked for the Applications before each move")
     installed = [name for name, app in plan.apps.items() if app.installed]
     for application, apps in applications_of_apps(read_assignment(context), installed).items():

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from portkey_migrate.core.model import Node, Plan, value_at
-from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.systems.talos.documents import SCHEMATIC, Document, documents_in
 from portkey_migrate.systems.talos.factory import FACTORY, Build
@@ -104,7 +103,7 @@ def overlays_by_id(plan: Plan) -> dict[str, str]:
 
 def edited_schematics(plan: Plan) -> Iterator[tuple[str, str]]:
     """Each file whose machines have an installer that was built from something else, with a message."""
-    schematics = _schematics(plan) if plan.is_blocked_by(EDITION_3) else {}  # owners of earlier plans have chosen the ID themselves
+    schematics = _schematics(plan) if plan.knows("edited-schematic") else {}  # owners of earlier plans have chosen the ID themselves
     known = {None, *map(id_of, schematics.values())}
     others = [node for node in plan.nodes.values() if not node.config and _id_in(node.machine.installer) not in known]
     for file, document in schematics.items():

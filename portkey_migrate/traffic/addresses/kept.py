@@ -12,12 +12,11 @@ from portkey_migrate.apps.platform.installed import applied_documents, commands_
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.load_balancer_classes import private_class
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import Plan, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP
-from portkey_migrate.core.model.losses import EDITION_2
 from portkey_migrate.core.model.results import CheckResult, block, skip
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems import cilium, helm
@@ -39,7 +38,6 @@ class _Ending(NamedTuple):
 
 
 @check(
-    losses=(_LOSS,),
     real_case="test_evening_with_dns.py::test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_lost",
     reads=("source",),
     sources="facts/cilium#addresses-of-the-nodes",
@@ -58,7 +56,7 @@ def addresses_are_kept(context: Context) -> CheckResult:
         for name in sorted({private_class(assignment.objects[ending.service]) for ending in endings} - {""}):
             what += f". The class {name} stays, so only its controller on Talos can give a new one"
         remedies = dict.fromkeys(ending.remedy for ending in endings if ending.remedy)
-        problems.append(known_loss(context, _LOSS, what, remedies, subject=subject, edition=EDITION_2))
+        problems.append(report(context, _LOSS, [_name(ending.service) for ending in endings], what, remedies, subject=subject))
     return counted(problems, "each Service keeps its addresses", "source")
 
 

@@ -16,7 +16,6 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import Ref, Side, value_at
 from portkey_migrate.core.model.answers import Answer
-from portkey_migrate.core.model.losses import EDITION_4
 from portkey_migrate.core.model.results import RECORDED_ANSWERS, CheckResult, block, not_yet, ok, skip, warn
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
@@ -79,7 +78,7 @@ def _is_dead(context: Context, entry: Recorded) -> bool:
     """A Pod that cannot be asked may work: it can speak only TLS, or a NetworkPolicy can keep out the API server."""
     if entry.pod is None or entry.place.backend is None:
         return False
-    if entry.pod.failed_in_tunnel and not context.plan.is_blocked_by(EDITION_4):
+    if entry.pod.failed_in_tunnel and not context.plan.knows("dead-behind-login"):
         return False
     is_refused = entry.pod.is_refused and not answers_record.has_policies(context, "source", entry.place.backend[0].namespace)
     return is_refused or entry.pod.status >= HTTPStatus.INTERNAL_SERVER_ERROR

@@ -16,10 +16,11 @@ from portkey_migrate.apps.network.network_policies import applies_to, restricts_
 from portkey_migrate.apps.nodes.k3s_servers import is_server
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Unreachable
+from portkey_migrate.core.findings import accepts
 from portkey_migrate.core.hints import Fix, LookAtPod
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Ref, Side, value_at
 from portkey_migrate.core.model.answers import CLIENT_CERTIFICATE, CLOSED, GREETS, WAITS, Answer
-from portkey_migrate.core.model.losses import Loss
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import RECORDED_ANSWERS
 from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.text import listed
@@ -348,7 +349,7 @@ class Comparison:
                 continue
             if address := self.address(place, side):
                 requests.append(self.at_address(place, side, address))
-            elif (place.host is not None and not self._has_given_up_routes) or moves:
+            elif (place.host is not None and not accepts(self.context.plan, Finding(self.subject, "routes", place.host.ingress))) or moves:
                 # Another Service need not get an address on Talos: its clients go on using K3s.
                 remedy = f"give its {'load balancer' if moves else 'ingress controller or Gateway'} on {CLUSTERS[side]} an address"
                 # While K3s runs, users can go on reaching a host there. A controller on the nodes' own network publishes no address.
@@ -356,10 +357,6 @@ class Comparison:
                 missing = Difference(severity, f"{place.label} on {CLUSTERS[side]}", "an answer", "no address to ask", remedy)
                 requests.append(Request(f"{side} {place.key}", place.label, partial(list, [missing])))
         return requests
-
-    @property
-    def _has_given_up_routes(self) -> bool:
-        return Loss(self.subject, "routes") in (self.context.plan.accepted_losses or ())
 
     def at_address(self, place: Place, side: Side, address: str) -> Request:
         before = self.before(place)

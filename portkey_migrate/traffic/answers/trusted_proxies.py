@@ -12,10 +12,10 @@ from portkey_migrate.apps.workloads.in_containers import run_in
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.programs import running_programs
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import Node, Plan, value_at
-from portkey_migrate.core.model.losses import EDITION_5
-from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip
 from portkey_migrate.core.model.talos_settings import DEFAULT_NETWORKS
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed, visible
@@ -80,6 +80,7 @@ def app_trusts_the_new_proxies(context: Context) -> CheckResult:
         return skip("no downtime brings the app proxies in another network", cluster="both")
     script, places, unread = files(__package__).joinpath("find_proxies.sh").read_text(), [], []
     remedies = []
+    containers = []
     for member in inventory.members:
         pod = next(filter(is_ready, context.pods(member.ref("source"))), {})
         for container in (program.spec for program in running_programs(pod.get("spec", {}))):
@@ -87,13 +88,15 @@ def app_trusts_the_new_proxies(context: Context) -> CheckResult:
             result, name = run_in(context, pod, container["name"], "sh", "-c", script, "sh", *folders), f"{member.label}/{container['name']}"
             for place in lists_without_talos(result.stdout, of_k3s, of_talos):
                 places.append(f"{visible(place)} of {name}")
+                containers.append(name)
                 remedies.append(remedy_for(place, of_talos))
             unread += [name] if result.code else []
     if places:
         what = f"the trusted proxies in {listed(places)} include the Pod network of K3s ({pod_network(of_k3s)}), and not that of Talos"
-        # Some apps serve a proxy that they do not trust, so the evening of an earlier plan need not fail.
-        blocks = context.plan.all_at_once is None or context.plan.is_blocked_by(EDITION_5)
-        return (block if blocks else warn)(what, dict.fromkeys(remedies), cluster="both")
+        if context.plan.all_at_once is None:
+            return block(what, dict.fromkeys(remedies), cluster="both")
+        # Some apps serve a proxy that they do not trust, so the evening need not fail.
+        return report(context, "trusted-proxies", containers, what, dict.fromkeys(remedies), cluster="both")
     return ok(f"found no list of proxies that lacks Talos{f'; {listed(unread)} could not be searched' if unread else ''}", cluster="both")
 
 

@@ -12,8 +12,8 @@ from portkey_migrate.apps.nodes.placement import places_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context, is_ready
 from portkey_migrate.core.cluster.names import ENTRANCE, RELAY_LABEL
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.losses import known_loss
 from portkey_migrate.core.model import CLUSTERS, Ref
 from portkey_migrate.core.model.relays import AppStandIn
 from portkey_migrate.core.model.results import CheckResult, block, not_yet, ok, skip, warn, worst_of
@@ -49,7 +49,7 @@ def _called_apps(context: Context) -> set[str]:
     return called
 
 
-@check(blocks=False, losses=("calls",), scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
+@check(blocks=False, scenario="called-by-service-name", sources="facts/kubernetes#endpoints")
 def callers_still_reach_the_app(context: Context) -> CheckResult:
     """Each app on the source that this app names can get a stand-in on the target, and no policy of a network plugin keeps out the entrance."""
     if not _has_stand_ins(context):
@@ -68,7 +68,7 @@ def _lost_calls(context: Context) -> Iterator[CheckResult]:
     for stand_in in _of_others(context):
         if stand_in.problem and stand_in.app in _called_apps(context) and (is_prepared or stand_in.app not in _apps_before(context)):
             what = f"the app names a Service of {stand_in.app}, which Pods on Talos cannot call while it runs on K3s ({stand_in.problem})"
-            yield known_loss(context, "calls", what, f"move {stand_in.app} first: put it before this app in phases/")
+            yield report(context, "calls", [stand_in.app], what, f"move {stand_in.app} first: put it before this app in phases/")
 
 
 def _lack_of_own_stand_in(context: Context) -> Iterator[CheckResult]:

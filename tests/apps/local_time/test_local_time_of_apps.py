@@ -14,6 +14,7 @@ from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.commands.inspection.simulated_apps import SimulatedObjects
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.moves.registry import check_by_id
+from tests.support.accepting import accepting
 from tests.support.manifests import of_release, proposed, workload
 from tests.support.two_clusters import TwoClusters
 
@@ -24,7 +25,7 @@ CHECK = "local-time-is-kept"
 def home_with(found, zone=BERLIN):
     home = TwoClusters([found], [])
     home.systems["source"].kubectl = lambda: ("kubectl", "--context", "k3s")
-    home.plan = replace(home.plan, source=replace(home.plan.source, timezone=zone), accepted_losses=())
+    home.plan = replace(accepting(home.plan), source=replace(home.plan.source, timezone=zone))
     return home
 
 
@@ -80,7 +81,7 @@ def test_cron_job_that_argo_cd_creates_needs_the_line_in_git(found, zone, verdic
 @pytest.mark.parametrize(("last_run", "verdict"), [("2026-01-10T03:00:00Z", "warn"), ("2026-01-10T04:00:00Z", "ok")])
 def test_plan_of_an_earlier_release_is_warned_by_the_last_run(last_run, verdict):
     home = home_with({**cron_job(), "status": {"lastScheduleTime": last_run}}, "")
-    home.plan = replace(home.plan, accepted_losses=None)
+    home.plan = replace(home.plan, edition=0)
     assert home.check(CHECK).verdict == verdict
 
 

@@ -49,7 +49,7 @@ def test_label_that_ends_with_k3s_is_a_loss_until_a_patch_has_it(tmp_path):
     assert result.verdict == "block"
     assert "disk" not in result.message
     patch, acceptance = pasted(result)
-    assert acceptance == "- app/wiki:node-labels\n"
+    assert acceptance == "- app/wiki:node-labels:wiki\n"
     (tmp_path / "labels.yaml").write_text(patch)
     assert home.check(SELECTORS).verdict == "ok"
 

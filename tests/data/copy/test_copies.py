@@ -20,7 +20,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import FENCE, FENCE_ON, MADE_BY, MARK
 from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.migration import NothingBegun
-from portkey_migrate.core.model import App, Change, Observation, Ref, Volume, value_at
+from portkey_migrate.core.model import App, Change, Observation, Plan, Ref, Volume, value_at
 from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult
 from portkey_migrate.data.copy.copies import HELPERS, MAY_BE_EMPTY, SENDER, Copies, Pass
 from portkey_migrate.data.copy.copy_pods import REQUEST
@@ -29,6 +29,7 @@ from portkey_migrate.data.volumes.claims import spec_of_copy
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.moves import registry
 from portkey_migrate.moves.engine.subjects import _MigrationOfSubject
+from tests.support.accepting import accepting
 from tests.support.cluster_with_pods import APP, KEY, Cluster
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_inventory
@@ -48,6 +49,7 @@ class Home:
     app: App = field(default_factory=lambda: App(APP, "copy", (), 300.0, 0.0))
     observations: dict[str, Any] = field(default_factory=dict)
     attempts: int = 0
+    plan: Plan = EMPTY_PLAN
     migration: NothingBegun = field(default_factory=NothingBegun)
     results: dict[str, CheckResult] = field(default_factory=dict)
 
@@ -80,7 +82,7 @@ class Home:
             inventory,
             self.changes,
             results=self.results,
-            plan=EMPTY_PLAN,
+            plan=self.plan,
             migration=self.migration,
             observations=self.observations,
         )
@@ -524,7 +526,7 @@ def test_sender_is_replaced_if_the_app_may_have_mounted_another_folder_since(app
     ("step", "accepts", "verdict"), [(FIRST, False, "block"), (TIMED, False, "block"), (FIRST, True, "warn"), (BACK, False, "warn")]
 )
 def test_lost_acl_blocks_only_a_move_whose_plan_does_not_accept_it(home, step, accepts, verdict):
-    home.app = replace(home.app, accept_lost_acls=accepts)
+    home.plan = accepting(home.plan, f"app/{home.app.name}:acls:{step.namespace}/{step.claim if accepts else 'other'}")
     change = home.start(step)
     home.answer(step.sender, **DONE, lost_acl="'payroll'", warnings=["'a' is a socket", "'b' is a socket"])
     result = home.verify(step, change)

@@ -20,6 +20,7 @@ def test_pass_reports_whether_the_way_back_works_and_leaves_no_port_open(tmp_pat
         copy.start_sender(f"--port={port}")
         assert "refused" in copy.result("early", return_port=closed.getsockname()[1], patience=0)["no_return"]
         assert copy.result("early", return_port=port)["no_return"] == ""
+        assert copy.result("early", no_return="exceeded quota")["no_return"] == "exceeded quota"
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", port))
         assert copy.result("last")["sha256"]

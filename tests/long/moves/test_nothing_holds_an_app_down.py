@@ -10,6 +10,7 @@ from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.data.copy.copies import Pass
 from portkey_migrate.journal.read import history
 from portkey_migrate.lab import copies
+from portkey_migrate.lab.api import admission
 from tests.long.moves.plans import attic_with_a_copy
 from tests.releases import replay
 from tests.support import never_up
@@ -246,6 +247,24 @@ def test_way_of_the_copy_back_is_tried_before_the_stop(owner_after):
         assert owner.longest_downtime() == 0
         plan.write_text(plan.read_text() + re.findall(r"- app/notes:\S+", refusal.err)[-1])
         assert owner.types(MOVE).code == 0
+
+
+@pytest.mark.parametrize(("keys", "code"), [("", 0), ("edition: 6\n", 3)])
+def test_quota_that_refuses_the_service_of_the_copy_back_is_its_finding(owner_after, monkeypatch, keys, code):
+    quota_refusal = admission.quota_refusal
+
+    def without_room_for_the_service(store, cluster, kind, obj):
+        is_refused = kind == "Service" and cluster == "source" and obj["metadata"]["name"].startswith(BACK)
+        return "exceeded quota: ports" if is_refused else quota_refusal(store, cluster, kind, obj)
+
+    monkeypatch.setattr(admission, "quota_refusal", without_room_for_the_service)
+    with owner_after(PREPARE) as owner:
+        plan = owner.operator.home / "phases" / "migration.yaml"
+        plan.write_text(plan.read_text() + keys)
+        assert owner.types(MOVE).code == code, owner.said[-3000:]
+        assert re.search(r"because K3s refuses its Service: .*exceeded quota: ports", owner.said)
+        assert ("- app/notes:copy-back:notes/notes" in owner.said) == bool(code)
+        assert (owner.longest_downtime() == 0) == bool(code)
 
 
 @each_fault([*OF_AN_EVENING, ("target", "Pod", "pm-restore-")], without="ready")

@@ -9,10 +9,10 @@ from portkey_migrate.apps.network.dhcp_servers import serves_dhcp
 from portkey_migrate.commands.inspection.home import left_out
 from portkey_migrate.core.cluster.programs import Program
 from portkey_migrate.core.model.hardware import Hardware, Link
-from portkey_migrate.core.model.losses import Loss
 from portkey_migrate.machines.k3s.dhcp import stopped_servers
 from tests.machines.k3s.three_servers import server
 from tests.support import homes
+from tests.support.accepting import accepting
 from tests.support.speedtest import make_object
 
 ADDRESS = "192.168.0.12"
@@ -69,15 +69,15 @@ def test_init_and_the_check_name_a_server_that_stops(tmp_path, home, is_stopped)
 def test_server_that_was_turned_on_in_its_web_interface_and_each_way_on(tmp_path):
     context = context_of(home_with(""), tmp_path, LISTENS)
     (refusal,) = results(context)
-    assert (refusal.verdict, refusal.fixes[-1].to_copy) == ("block", "- app/pihole:dhcp")
+    assert (refusal.verdict, refusal.fixes[-1].to_copy) == ("block", "- app/pihole:dhcp:pihole/pihole")
 
     def with_plan(**changes):
         return replace(context, plan=replace(context.plan, **changes))
 
-    assert results(with_plan(accepted_losses=(Loss("app/pihole", "dhcp"),)))[0].verdict == "ok"
+    assert results(replace(context, plan=accepting(context.plan, refusal.fixes[-1].to_copy)))[0].verdict == "ok"
     assert results(with_plan(edition=5))[0].verdict == "warn"
     assert results(context, vm=104)[0].verdict == "warn"
-    assert results(with_plan(phases=context.plan.phases[::-1]), accept_waiting=()) == [], "it has moved to Talos by then"
+    assert results(with_plan(phases=context.plan.phases[::-1], acceptances=())) == [], "it has moved to Talos by then"
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,7 @@ from portkey_migrate.core.cluster.names import RELAY_LABEL
 from portkey_migrate.core.migration import PlannedCall
 from portkey_migrate.core.model import App, Member, Node, Plan
 from portkey_migrate.core.model import Cluster as PlannedCluster
+from portkey_migrate.core.model.findings import Acceptance
 from portkey_migrate.core.model.inventory import Database
 from portkey_migrate.core.model.plan import Selector
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
@@ -25,6 +26,7 @@ from portkey_migrate.moves.registry import CHECKS, check_by_id
 from portkey_migrate.moves.state_machines.node import CONVERSION, DRAIN
 from portkey_migrate.systems.k3s.k3s_service import K3sService
 from tests.machines.k3s.three_servers import MACHINE, NODE, NOW, SETTINGS, VM, Home, pod, reach_api_at, server
+from tests.support.accepting import accepting
 from tests.support.speedtest import INVENTORY, make_object
 
 GPU = "gpu.intel.com/i915"
@@ -161,7 +163,7 @@ def test_address_of_kube_vip_is_refused_when_two_servers_become_one(home: Home, 
     home.source.put(make_object("DaemonSet", "kube-vip", "kube-system", spec={"template": {"spec": {"containers": [container]}}}))
     home.machine = replace(MACHINE, other_servers=MACHINE.other_servers[:others])
     context = home.context()
-    context.plan = replace(context.plan, edition=edition, accepted_losses=())
+    context.plan = replace(context.plan, edition=edition)
     reach_api_at(home, "k3s.lan", "192.168.0.100")
     result = check_by_id("k3s-api-is-elsewhere").run(context)
     assert (result.verdict, "server: https://192.168.0.11:6443" in result.fix) == (verdict, verdict != "ok")
@@ -202,8 +204,10 @@ def test_app_with_a_usb_device_needs_the_privilege_for_its_mapping(home: Home) -
 
 def test_plan_can_accept_that_an_app_waits(home: Home) -> None:
     home.source.put(pod("ollama", requests={GPU: "1"}))
-    home.node = replace(home.node, accept_waiting=("ollama",))
-    result = check_by_id("pods-fit-on-other-nodes").run(home.context())
+    context = home.context()
+    check = check_by_id("pods-fit-on-other-nodes")
+    context.plan = accepting(context.plan, check.run(context).fixes[-1].to_copy)
+    result = check.run(context)
     assert (result.verdict, result.message) == ("warn", f"these Pods will wait, as the plan accepts: ollama/ollama ({GPU})")
     home.source.put(pod("jellyfin", requests={GPU: "1"}))
     assert not check_by_id("pods-fit-on-other-nodes").run(home.context()).passes
@@ -262,7 +266,7 @@ def test_pod_is_restarted_only_in_the_window_of_its_app_unless_the_plan_accepts_
     refused = check.run(context)
     assert (refused.verdict, refused.message.partition(". ")[2]) == ("block", "jellyfin may be down only Sun 14:00-18:00")
     assert check.run(replace(context, key="pm-1a2b-7")).passes  # the drain has begun, and is completed
-    assert check.run(replace(context, node=replace(NODE, restart_any_time=("jellyfin",)))).passes
+    assert check.run(replace(context, plan=accepting(context.plan, refused.fixes[-1].to_copy))).passes
 
 
 def test_pod_of_an_unknown_app_blocks_a_drain_but_no_rollback(home: Home) -> None:
@@ -291,7 +295,8 @@ def test_relay_is_restarted_at_any_time(home: Home) -> None:
 @pytest.mark.parametrize(("selector", "verdict"), [({}, "ok"), ({"kubernetes.io/hostname": "metal2"}, "block")])
 def test_database_must_keep_a_node(home: Home, selector: dict[str, str], verdict: str) -> None:
     """Its rows are counted and dumped on K3s before it moves."""
-    context = replace(with_jellyfin(home), node=replace(NODE, accept_waiting=("jellyfin",)))
+    context = with_jellyfin(home)
+    context.plan = accepting(context.plan, "node/metal2:waiting:jellyfin")
     home.source.objects["Pod", "media", "media"]["spec"]["nodeSelector"] = selector
     app = replace(
         INVENTORY, members=(Member("Deployment", "server", 1, "media"),), hosts=(), databases=(Database("media", "server", "main", "postgres"),)
@@ -313,10 +318,11 @@ def test_pods_may_wait_when_all_apps_and_users_have_left_k3s(home: Home) -> None
 
 def test_waiting_pod_is_accepted_by_the_name_of_its_app(home: Home) -> None:
     context, check = with_jellyfin(home, requests={GPU: "1"}), check_by_id("pods-fit-on-other-nodes")
-    assert "accept-waiting: [jellyfin]" in check.run(context).fix
-    assert not check.run(replace(context, node=replace(NODE, accept_waiting=("grocy",)))).passes
-    assert check.run(replace(context, node=replace(NODE, accept_waiting=("media",)))).passes  # as earlier releases advised
-    assert check.run(replace(context, node=replace(NODE, accept_waiting=("jellyfin",)))).passes
+    assert "- node/metal2:waiting:jellyfin" in check.run(context).fix
+    assert not check.run(replace(context, plan=accepting(context.plan, "node/metal2:waiting:grocy", "node/metal2:waiting:media"))).passes
+    by_namespace = Acceptance("node/metal2", "waiting", "media", is_prefix=True)  # as earlier releases advised for `accept-waiting`
+    assert check.run(replace(context, plan=replace(context.plan, acceptances=(by_namespace,)))).passes
+    assert check.run(replace(context, plan=accepting(context.plan, "node/metal2:waiting:jellyfin"))).passes
 
 
 def test_requests_of_a_pod_are_those_of_the_scheduler() -> None:

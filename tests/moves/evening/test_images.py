@@ -26,12 +26,12 @@ def home_that_runs(folder, policy, image_id=f"docker.io/library/bot@{DIGEST}"):
 
 
 @pytest.mark.parametrize(
-    ("policy", "accepted", "verdict"),
-    [("Never", (), "block"), ("Never", None, "block"), ("IfNotPresent", (), "block"), ("IfNotPresent", None, "warn"), ("Always", (), "ok")],
+    ("policy", "edition", "verdict"),
+    [("Never", 2, "block"), ("Never", 0, "block"), ("IfNotPresent", 2, "block"), ("IfNotPresent", 0, "warn"), ("Always", 2, "ok")],
 )
-def test_imported_image_blocks_an_earlier_plan_only_if_no_pull_is_allowed(tmp_path, policy, accepted, verdict):
+def test_imported_image_blocks_an_earlier_plan_only_if_no_pull_is_allowed(tmp_path, policy, edition, verdict):
     home = home_that_runs(tmp_path, policy, image_id=DIGEST)
-    home.plan = replace(home.plan, accepted_losses=accepted)
+    home.plan = replace(home.plan, edition=edition)
     assert home.check("images-outlive-k3s").verdict == verdict
 
 

@@ -7,6 +7,7 @@ import pytest
 from portkey_migrate.apps.nodes.placement import Place
 from portkey_migrate.core.sizes import GIB
 from tests.moves.order.homes import GPU, HOSTNAME, App, Machine, Planned
+from tests.support.accepting import accepting
 from tests.support.manifests import claim, manifest, website, workload
 
 THREE = (Machine("server", is_server=True), Machine("small"), Machine("strong", has_gpu=True))
@@ -56,8 +57,12 @@ def test_app_follows_the_only_machine_with_its_label_at_once_if_its_owner_agrees
     assert planned.order[:2] == ["strong", "encoder"]
     assert "accept-waiting: { decide: [[encoder], []] }" in planned.written
     assert planned.proof().verdict == "ok"
-    planned.plan.nodes["strong"] = replace(planned.plan.nodes["strong"], accept_waiting=())
-    assert "stops at node/strong" in planned.proof().message
+    planned.plan = accepting(planned.plan)
+    refusal = planned.proof()
+    assert "stops at node/strong" in refusal.message
+    assert refusal.fixes[-1].to_copy == "- node/strong:waiting:encoder"
+    planned.plan = accepting(planned.plan, refusal.fixes[-1].to_copy)
+    assert planned.proof().verdict == "ok"
 
 
 def test_database_never_waits_for_its_machine(tmp_path):

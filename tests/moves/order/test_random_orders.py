@@ -57,7 +57,7 @@ def assert_order_works(planned, machines, apps):
                 assert any(machines[other].is_server for other in k3s) or (not k3s and machine.is_server and committed == {*apps})
                 taken = (1.4, 0.4, 5) if is_control_plane else (0.5, 0.15, 2)
                 talos[name] = (machine.memory - taken[0], machine.cpu - taken[1], machine.disk * 0.85 - 6, 110 - taken[2])
-                down |= {*planned.plan.nodes[name].accept_waiting}
+                down |= {line.object for line in planned.plan.accepted("waiting", f"node/{name}")}
             elif kind == "app":
                 assert name in down or down <= moved
                 moved.add(name)

@@ -13,9 +13,10 @@ from portkey_migrate.apps.platform.shared_deployers import resource_name, waitin
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, AUTOMATED, MADE_BY_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.findings import judged
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
 from portkey_migrate.core.model import AppInventory, Ref, value_at
-from portkey_migrate.core.model.losses import EDITION_3
+from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
@@ -82,12 +83,11 @@ def gitops_pause_is_tolerated(context: Context) -> CheckResult:
 
 
 def _before_commit(context: Context, result: CheckResult, check_of_task: str) -> CheckResult:
-    """Before edition 3, nothing was demanded until Talos existed."""
     if result.passes:
         return result
     if task := task_for_method(context.tasks_ahead, check_of_task):
         return pending(task, result.message)
-    return result if context.has_target or context.plan.is_blocked_by(EDITION_3) else result.changed(verdict="warn")
+    return result if context.has_target else judged(context.plan, [Finding(context.subject, "later-commit")], result)
 
 
 def parents_tolerate(context: Context, names: Iterable[str]) -> CheckResult:

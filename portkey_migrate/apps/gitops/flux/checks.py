@@ -25,10 +25,10 @@ from portkey_migrate.core.cluster.context import Context, begun_apps
 from portkey_migrate.core.cluster.names import FLUX, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import ON_NO_NODE, OWNERS, REPLICAS
 from portkey_migrate.core.errors import NotServed
+from portkey_migrate.core.findings import report
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Fields, Ref, contains, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.losses import EDITION_3
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE
 from portkey_migrate.core.steps import inventory_of
@@ -57,7 +57,7 @@ def flux_pause_is_tolerated(context: Context) -> CheckResult:
         return ok("Git resumes nothing that the move suspends", cluster="source")
     fix = FileEdit(f"remove `suspend: false` from {', '.join(resumed)}: in Git, or on K3s if Git does not have it")
     what = f"{listed(resumed)} has `suspend: false`, so Flux would resume it during the move"
-    return (block if context.plan.is_blocked_by(EDITION_3) else warn)(what, fix, cluster="source")
+    return report(context, "flux-resumes", (), what, fix, cluster="source")
 
 
 @check(scenario="flux-resumes-itself", when="moving", sources="facts/flux#suspending")

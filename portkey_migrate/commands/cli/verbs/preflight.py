@@ -33,6 +33,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
         plan_duration.save(viewer.plan)
         results, lint, doctor = (viewer.preflight(wanted), None, None) if wanted else whole_preflight.examine(viewer, shared.state_folder)
         viewer.record_written(results, shared.state_folder)
+        acceptances = [line for line in viewer.plan.acceptances if wanted in (None, line.subject)]
         later = viewer.checks_during_move(wanted) if wanted else []
         rules = viewer.rules(wanted) if wanted else {}
         without_target = (wanted is None or wanted.startswith("app/")) and not viewer.subjects.phase_context("K3s").has_target
@@ -42,7 +43,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     run_command.warn_unverified(shared.state_folder)
     down = list(journal_status.down_apps(shared.home, shared.state).values())
     page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target, rules, lacks_passphrase)
-    printing.result(page._replace(lint=lint, doctor=doctor), shared.output)
+    printing.result(page._replace(lint=lint, doctor=doctor, acceptances=acceptances), shared.output)
     if page.blocked_by:
         return REFUSED
     return ONLY_WARNINGS if strict and page.warned_by else 0

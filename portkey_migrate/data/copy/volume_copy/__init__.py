@@ -32,6 +32,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `seal` | After this last pass the receiver ends with status 0, and makes no other pass if it is started again |
 | `throwaway` | Bytes. An early pass keeps to `reserve.py`, and leaves an unproved volume that an app can start on. A larger source is only measured |
 | `return_port` | After the pass, the receiver tries to reach the sender through this port of `$HOST_IP`. `no_return` of the result says why not |
+| `no_return` | Why there is no `return_port`. The result repeats it |
 | `patience` | Seconds without a connection after which the pass fails (300) |
 
 **Both can be killed at any time** and started again. From before its first change until the last pass ends, the receiver's volume has the folder

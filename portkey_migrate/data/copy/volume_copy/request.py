@@ -32,6 +32,7 @@ class Request(NamedTuple):
     patience: float = 300.0
     throwaway: int | None = None
     return_port: int = 0
+    no_return: str = ""
 
     @classmethod
     def parse(cls, text: bytes) -> Request:

@@ -70,7 +70,7 @@ class Sender:
 
     def _try_return_path(self, request: Request, pass_log: PassLog) -> dict[str, str]:
         if not request.return_port:
-            return {}
+            return {"no_return": request.no_return} if request.no_return else {}
         server = Server(self._port, self._key, self._state)
         return {"no_return": return_path.try_from_sender(request, os.environ["HOST_IP"], server, self._key, pass_log.watch)}
 

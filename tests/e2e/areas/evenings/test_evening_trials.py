@@ -73,9 +73,8 @@ def assert_that_a_broken_app_stops_the_evening(home):
     assert "unexpected schema version" in home.do("try app ntfy", status=3)
     refusal = decline_the_evening(home)
     assert re.search(r"PKM-0342 [^.]*trial of app/ntfy", refusal)
-    assert "trial: accept-failure" in refusal
 
-    home.edit("apps.yaml", {"apps": {"ntfy": {"trial": "accept-failure"}}})
+    assert home.accept_losses(refusal) == ["app/ntfy:trial"]
     assert "Trial on K3s passed: diary. - Trial on K3s failed, which the plan accepts: ntfy." in decline_the_evening(home)
 
     home.edit("apps.yaml", {"apps": {"ntfy": {"trial": "run"}}})

@@ -15,7 +15,7 @@ def test_app_that_names_its_machine_gets_a_label(served_home, talos):
     home, k3s = served_home("three-machines", "pinned-folder", talos=talos)
     home.init(decides=False)
     home.decide(way="copy", method="copy")
-    lines = fix_of(home, "plan-can-finish").splitlines()
+    lines = fix_of(home, "plan-can-finish").partition("\nor accept this")[0].splitlines()
     subprocess.run(["sh", "-c", "\n".join(lines[1:3])], check=True)
     for kind, name in (("Deployment", "player"), ("CronJob", "player-tidy")):
         assert f"{kind} {name}" in lines[3]

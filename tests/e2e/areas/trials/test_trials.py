@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler
 
 import pytest
-import yaml
 
 from tests.e2e.areas.volumes.test_copies import MIB, SmallDisk
 from tests.e2e.case import CASES
@@ -287,27 +286,13 @@ def deploy_memos(case):
     deploy_like_notes(case, "memos", starting_only_if("grep -qx memos /var/run/secrets/kubernetes.io/serviceaccount/namespace"))
 
 
-def move_trial_to_the_defaults(case, app):
-    """`migrate init` writes the key there, so an owner pastes into an entry that lacks it."""
-    file = case.folder / "phases" / "apps.yaml"
-    plan = yaml.safe_load(file.read_text())
-    del plan["apps"][app]["trial"]
-    file.write_text(yaml.safe_dump(plan, sort_keys=False))
-    case.edit("apps.yaml", {"defaults": {"trial": "run"}})
-
-
 @with_policies
 @in_home("trials", deploy_memos, trials=True)
 def test_app_that_fails_only_in_a_trial_moves_with_the_line_that_the_refusal_prints(case):
-    move_trial_to_the_defaults(case, "memos")
-
     refusal = case.migrate("advance app memos --to protected -y", status=3)
 
     assert not announced_downtimes(case.json("history")).get("memos")
-    file, number, setting = re.search(r"under `memos:` in (\S+):(\d+): (trial: \S+)", refusal).groups()
-    lines = (case.folder / file).read_text().splitlines(keepends=True)
-    lines.insert(int(number), f"    {setting}\n")
-    (case.folder / file).write_text("".join(lines))
+    assert case.accept_losses(refusal) == ["app/memos:trial"]
     assert "Its last trial failed, which the plan accepts" in case.migrate("advance app memos", answer=lambda _: "y")
     assert case.served_by("http://memos.home.arpa/") == "cellar"
     assert case.faults() == []

@@ -1,0 +1,85 @@
+"""Decides whether a finding blocks, and makes the result of its check (docs/reference/plan.md#known-losses).
+
+A check calls `report`. Code without a `Context`, or with a result of its own, calls `judged`. Both ask `judge`.
+Code that only looks ahead asks `Plan.knows` whether the plan is new enough for that.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any, Literal
+
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import Fixes, HowToAccept
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.findings import FINDINGS, Finding, Loss
+from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_EVENING, FOR_THE_QUESTION, LOSS, CheckResult, block
+from portkey_migrate.core.plan.secrets import hide
+
+_PLAIN_YAML = re.compile(r"([\w./@:+-]*[\w/])?", re.ASCII)
+
+
+def judge(plan: Plan, finding: Finding, *, is_certain: bool = False) -> Literal["accepted", "warn", "block"]:
+    """A plan that is older than the finding gets a warning. `is_certain`: the move would fail, so the age of the plan does not count."""
+    if any(line.covers(finding) or line.covers(_printable(finding)) for line in plan.accepted(finding.name, finding.subject)):
+        return "accepted"
+    return "block" if is_certain or plan.knows(finding.name) else "warn"
+
+
+def accepts(plan: Plan, finding: Finding) -> bool:
+    return judge(plan, finding) == "accepted"
+
+
+def report(
+    context: Context, name: str, objects: Iterable[str], what: str, fix: Fixes = "", *, subject: str = "", is_certain: bool = False, **values: Any
+) -> CheckResult:
+    """The result for a row of `FINDINGS`. Each of `objects` gets its own line. `fix`: how the operator avoids it. `worst_of` joins results."""
+    subject = subject or context.subject
+    findings = [Finding(subject, name, object_) for object_ in [*objects] or [""]]
+    is_loss = isinstance(FINDINGS[name], Loss)
+    if is_loss:
+        values |= {LOSS: f"{subject}:{name}", FOR_THE_QUESTION: f"Known loss: {what}."}
+    result = judged(context.plan, findings, block(what, fix, **values), is_certain=is_certain)
+    if is_loss and not result.passes and (context.rolling_back or _has_stopped(context, subject)):
+        return result.changed(verdict="warn", fix=result.remedies)
+    return result
+
+
+def judged(plan: Plan, findings: Sequence[Finding], refusal: CheckResult, *, is_certain: bool = False) -> CheckResult:
+    """What the plan makes of a refusal. `findings`: at least one, all of one name."""
+    row = FINDINGS[findings[0].name]
+    verdicts = {finding: judge(plan, finding, is_certain=is_certain) for finding in findings}
+    accepted = {str(_printable(finding)): refusal.message for finding, verdict in verdicts.items() if verdict == "accepted"}
+    result = refusal.changed(values={**refusal.values, ACCEPTED: accepted}) if accepted else refusal
+    if blocking := [finding for finding, verdict in verdicts.items() if verdict == "block"]:
+        lines = _how_to_accept(plan, blocking, has_remedy=bool(result.fixes)) if row.object is not None else []
+        return result.changed(fix=[*result.fixes, *lines])
+    if "warn" in verdicts.values():
+        return result.changed(verdict="warn")
+    result = result.changed(message=f"accepted by the plan: {refusal.message}", fix=())
+    if isinstance(row, Loss):
+        return result.changed(verdict="ok")
+    return result.changed(verdict="warn", values={FOR_THE_QUESTION: f"Known risk: {refusal.message}.", FOR_THE_EVENING: True, **result.values})
+
+
+def _how_to_accept(plan: Plan, findings: Sequence[Finding], *, has_remedy: bool) -> list[HowToAccept]:
+    key = "`accept-losses:`" if plan.has_accept_losses else "a new key `accept-losses:`"
+    advice = HowToAccept(f"{'or ' if has_remedy else ''}accept this below {key} in phases/migration.yaml:")
+    return [advice, *(HowToAccept(to_copy=f"- {_printable(finding)}") for finding in findings)]
+
+
+def _printable(finding: Finding) -> Finding:
+    """A checksum stands for an object that would need quotes, or that the loader could refuse as a secret, such as the image `api-token:v1.2`."""
+    if _PLAIN_YAML.fullmatch(finding.object) and hide(finding.object) == finding.object:
+        return finding
+    return replace(finding, object=hashlib.sha256(finding.object.encode()).hexdigest()[:8])
+
+
+def _has_stopped(context: Context, subject: str) -> bool:
+    reached = context.migration.reached
+    if context.plan.all_at_once is not None:
+        return any(reached(f"app/{app}", "quiesced") for app in context.plan.apps)
+    return reached(subject, "drained" if subject.startswith("node/") else "quiesced")

@@ -1,0 +1,53 @@
+"""Collects all that a plan accepts as lines of `accept-losses`. The older keys are read only here, and keep their meaning."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.findings import Acceptance
+from portkey_migrate.core.plan.entries import AppsFile, MigrationFile, PhaseFile
+
+#: In `accept` of a phase, this name stands for what the check of the same name finds.
+ORDER_WORKS = "plan-can-finish"
+
+
+def with_acceptances(plan: Plan, migration: MigrationFile, apps: AppsFile, phases: Mapping[str, PhaseFile]) -> Plan:
+    """Before plans had an `edition`, the key `accept-losses` alone made the first one."""
+    lines = [*_of_migration(migration), *_of_apps(apps)]
+    for name, phase in phases.items():
+        lines += _of_phase(plan, name, phase)
+    keys = migration.model_fields_set
+    edition = migration.edition if keys & {"edition", "accept_losses"} else 0
+    return replace(plan, acceptances=tuple(lines), edition=edition, has_accept_losses="accept_losses" in keys)
+
+
+def _of_migration(migration: MigrationFile) -> Iterator[Acceptance]:
+    for line in map(Acceptance.parse, migration.accept_losses or ()):
+        yield line
+        if line.name == "own-connection" and not line.object and migration.all_at_once is not None:  # 0.3.0 had one name for both
+            yield replace(line, name="evening-names")
+    for name, node in migration.nodes.items():
+        yield from (Acceptance(f"node/{name}", "waiting", prefix, is_prefix=True) for prefix in node.accept_waiting)
+        yield from (Acceptance(f"node/{name}", "restart", app) for app in node.restart_any_time)
+
+
+def _of_apps(file: AppsFile) -> Iterator[Acceptance]:
+    for name, app in file.apps.items():
+        subject = f"app/{name}"
+        if app.accept_lost_acls:
+            yield Acceptance(subject, "acls")
+        if (app.trial or file.defaults.trial) == "accept-failure":
+            yield Acceptance(subject, "trial")
+        yield from (Acceptance(subject, "in-memory", workload) for workload, keys in app.in_memory.items() if keys == "cache")
+
+
+def _of_phase(plan: Plan, name: str, phase: PhaseFile) -> Iterator[Acceptance]:
+    for rule, reason in phase.accept.items():
+        if rule == ORDER_WORKS:
+            yield Acceptance(f"phase/{name}", "order", reason=reason)
+            nodes = (f"node/{node}" for node in plan.nodes if plan.all_at_once is None)
+            yield from (Acceptance(node, "later-machine", reason=reason) for node in nodes if plan.phase_of(node) == name)
+        else:
+            yield Acceptance(f"phase/{name}", "lint", rule, reason)

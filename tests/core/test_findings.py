@@ -1,0 +1,59 @@
+"""A finding blocks until the plan accepts it, unless the plan is older."""
+
+from dataclasses import replace
+
+import pytest
+
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_QUESTION, warn, worst_of
+from portkey_migrate.moves.registry import check_by_id
+from tests.support.accepting import accepting
+from tests.support.two_clusters import TwoClusters
+
+
+def context_with(*lines, **fields):
+    context = TwoClusters([], []).context()
+    context.plan = replace(accepting(context.plan, *lines), **fields)
+    return context
+
+
+@pytest.mark.parametrize(
+    ("edition", "lines", "verdict"),
+    [
+        (0, [], "warn"),
+        (1, [], "block"),
+        (1, ["app/blog:host-ports", "app/wiki:cluster-ip", "app/wiki:host-ports:we"], "block"),
+        (1, ["app/wiki:host-ports"], "ok"),
+        (1, ["app/wiki:host-ports:web"], "ok"),
+    ],
+)
+def test_plan_decides_and_the_question_has_the_loss(edition, lines, verdict):
+    result = check_by_id("app-needs-no-host-port").weigh(report(context_with(*lines, edition=edition), "host-ports", ["web"], "a port ends"))
+    assert result.verdict == verdict
+    assert result.fix.endswith("\n- app/wiki:host-ports:web") == (verdict == "block")
+    assert "a port ends" in worst_of([warn("something else"), result], result).values[FOR_THE_QUESTION]
+
+
+def test_joined_refusal_has_its_remedy_once_and_a_line_for_each_open_object():
+    context = context_with("app/wiki:images:a", "app/wiki:images:d")
+    result = worst_of([report(context, "images", images, "it is lost", "push it") for images in (["a", "b"], ["c"], ["d"])], warn(""))
+    remedy, _, *lines = result.fix.splitlines()
+    assert (remedy, lines) == ("push it", ["- app/wiki:images:b", "- app/wiki:images:c"])
+    assert [*result.values[ACCEPTED]] == ["app/wiki:images:a", "app/wiki:images:d"]
+
+
+def test_accepted_risk_stays_a_warning_and_is_in_the_question():
+    result = report(context_with("app/wiki:backup:wiki/data"), "backup", ["wiki/data"], "it is old", "make one")
+    assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("warn", "Known risk: it is old.")
+
+
+def test_finding_that_cannot_be_accepted_has_only_its_remedy():
+    assert report(context_with(), "kube-vip", (), "it stays", "name a server").fix == "name a server"
+
+
+@pytest.mark.parametrize(("name", "verdict"), [("host-ports", "warn"), ("in-memory", "block")])
+def test_only_a_risk_stops_a_rollback_or_a_downtime(name, verdict):
+    context = context_with()
+    assert report(replace(context, rolling_back=True), name, ["web"], "it ends").verdict == verdict
+    context.migration.reached = lambda _subject, state: state == "quiesced"
+    assert report(context, name, ["web"], "it ends").verdict == verdict

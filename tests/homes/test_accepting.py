@@ -1,0 +1,27 @@
+"""What a plan accepts, as its owner sees it."""
+
+from tests.homes.remedies import fix_of
+
+PLAN = "phases/migration.yaml"
+
+
+def test_accepted_image_is_shown_and_covers_no_other_one(load):
+    home = load("one-machine", "imported-image")
+    home.init(all_at_once=True)
+    line = fix_of(home, "images-outlive-k3s").splitlines()[-1]
+    home.edit(PLAN, "accept-losses:", f"accept-losses:\n{line}\n- app/bot:trial")
+    printed = home.migrate("preflight")
+    assert printed.code == 0
+    assert all(words in printed.text.partition("Accepted by the plan:")[2] for words in (line[2:], "the disk of K3s", "app/bot:trial"))
+
+    bot = home.k3s.objects["Deployment", "bot", "bot"]
+    bot["spec"]["template"]["spec"]["containers"].append({"name": "db", "image": "own-database:1", "imagePullPolicy": "Never"})
+    home.k3s.put(bot)
+    assert fix_of(home, "images-outlive-k3s").endswith("phases/migration.yaml:\n- app/bot:images:own-database:1")
+
+    home.edit(PLAN, line, "- app/bot:images")  # as releases have printed it
+    home.edit(PLAN, "edition: 6", "edition: 5")
+    printed = home.migrate("preflight")
+    assert printed.code == 0
+    assert "app/bot:images:own-database:1" in printed.text
+    assert "the plan has edition 5" in printed.text

@@ -178,15 +178,13 @@ class Preflight(NamedTuple):
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
-        if problems:
-            summary = Line(f"no check blocks the move, but correct this first: {listed(problems)}", prefix="✖ ")
-            return [*out, summary, Command("migrate preflight", "runs the checks again")]
         hints = [str(hint) for refusal in self._refusals.values() for hint in refusal.hints]
         warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
-        number = len(warnings) + len(self.lint.warnings if self.lint else ()) + len(self.doctor.findings if self.doctor else ())
+        number = len(warnings) + len(self.lint.warnings if self.lint else ()) + len(self.doctor.findings if self.doctor else ()) - len(problems)
         return [
             *out,
             Line("no check blocks the move" + (f", {count(number, 'warning')}" if number else ""), prefix="✔ "),
+            *([Line(f"a step can still fail until you correct this: {listed(problems)}", prefix="✖ ")] if problems else []),
             *([Command("migrate state backup", "protects you if this computer is lost")] if self.lacks_passphrase else []),
             Command(hints[0] if hints else f"migrate advance {typed}".strip(), label="then:" if self.lacks_passphrase else "Next:"),
         ]

@@ -249,7 +249,7 @@ def test_watch_without_a_version_finds_an_earlier_change_in_a_list(api: Api) -> 
 
 def test_watch_does_not_wait_for_a_deletion_between_two_reads(api: Api) -> None:
     kube = api.kube()
-    api.on("GET", ONE, reply(200, DEPLOYMENT), error_reply(404, "NotFound", "it is gone"))
+    api.on("GET", ONE, reply(200, DEPLOYMENT), error_reply(404, "NotFound", "it is gone", name="speedtest", group="apps", kind="deployments"))
     list_path = "/apis/apps/v1/namespaces/speedtest/deployments"
     api.on("GET", list_path, reply(200, {"metadata": {"resourceVersion": "60"}, "items": []}))
     assert kube.read(REF).object is not None

@@ -103,6 +103,8 @@ def test_tutorial_leads_from_k3s_to_the_end(case):
     case.deploy("notes.yaml", users={"http://notes.home.arpa/": "notes"})
     tutorial.follow(1)
     case.edit("apps.yaml", {"apps": {name: {"soak": "1s", "outage": "10m"} for name in ("links", "notes", "old")}})
+    for command in ("lint", "doctor", "inventory", "rehearse app notes"):  # the guide does without them
+        case.migrate(command)
     for step in (2, 3, 4):
         tutorial.follow(step)
     assert states(case)["notes"] == "prepared"

@@ -17,6 +17,7 @@ from portkey_migrate.commands.report.team import team_page
 from portkey_migrate.commands.report.team.team_page import TeamPage
 from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model.findings import Acceptance
 from portkey_migrate.journal.guard_file import GuardRecord
 from portkey_migrate.journal.read import load
 from tests.support.migration_journals import REPOSITORY, Journals
@@ -146,8 +147,8 @@ def test_timeline_contains_each_outage(page_of: Callable[..., TeamPage]) -> None
 
 
 def test_accepted_warnings_are_shown_with_their_reason(page_of: Callable[..., TeamPage], plan: Plan) -> None:
-    phases = tuple(replace(one, accept={"etcd-outlives-a-member": "one week, decided by Anna"}) for one in plan.phases)
-    page = page_of("soak", plan=replace(plan, phases=phases))
+    lines = tuple(Acceptance(phase.id, "lint", "etcd-outlives-a-member", "one week, decided by Anna") for phase in plan.phases)
+    page = page_of("soak", plan=replace(plan, acceptances=lines))
     assert {(one.rule, one.reason) for one in page.accepted} == {("etcd-outlives-a-member", "one week, decided by Anna")}
     assert "one week, decided by Anna" in formats.render(page, "markdown", Terminal())
     before = page_of("soak")

@@ -11,9 +11,10 @@ from portkey_migrate.core.cluster.workloads import workload_kind
 from portkey_migrate.core.items import Check, Item, Question, undo
 from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.hardware import LINK_TO_TOP
-from portkey_migrate.data.copy.copies import AGAIN, LAST, TIMED
+from portkey_migrate.data.copy.copies import AGAIN, FIRST, LAST, TIMED
+from portkey_migrate.data.copy.early_start import StartCopy
 from portkey_migrate.data.copy.empty_claims import MakeEmptyClaim, MakeMissingClaim
-from portkey_migrate.data.copy.steps import CopyVolume, EndCopy, KeepSender
+from portkey_migrate.data.copy.steps import CopyVolume, DismissCopy, EndCopy, KeepSender
 from portkey_migrate.data.disks.steps import LinkTopFolder, MountOnK3s, MountOnTalos, UnmountOnK3s, UnmountOnTalos
 from portkey_migrate.data.exports.repository import RESTORE
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport, RestoreVolume, TryRestore
@@ -125,6 +126,11 @@ def check_one_writer(inventory: AppInventory, side: Side) -> list[Item]:
 # ---- copies ----
 
 
+def start_copies(inventory: AppInventory) -> list[Item]:
+    """After the placeholders were created."""
+    return [StartCopy(volume.namespace, volume.claim, "source", FIRST, volume.qualified) for volume in inventory.copied]
+
+
 def copy(inventory: AppInventory, sender: Side, name: str) -> list[Item]:
     """Copies all volumes to the other cluster at the same time. `name`: `first` and `again` while the app runs, then `last`.
 
@@ -162,6 +168,11 @@ def _restore_points(inventory: AppInventory, tag: str) -> list[Item]:
 def stop_copies(inventory: AppInventory, *names: str) -> list[Item]:
     """Stops the copies from reading the volumes on K3s."""
     return undo(CopyVolume(volume.namespace, volume.claim, "source", name, volume.qualified) for name in names for volume in inventory.copied)
+
+
+def dismiss_copies(inventory: AppInventory) -> list[Item]:
+    """Lets the Pods of a move's copies end during the items before `end_copies`."""
+    return [DismissCopy(volume.namespace, volume.claim, "source", LAST, volume.qualified) for volume in inventory.copied]
 
 
 def end_copies(inventory: AppInventory, *names: str, sender: Side = "source") -> list[Item]:

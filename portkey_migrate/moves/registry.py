@@ -42,7 +42,7 @@ from portkey_migrate.data import backups, downtime, writers
 from portkey_migrate.data.backup_tools import check as fresh_backups
 from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.copy import checks as copy_checks
-from portkey_migrate.data.copy import empty_claims
+from portkey_migrate.data.copy import early_start, empty_claims
 from portkey_migrate.data.copy import steps as copy_steps
 from portkey_migrate.data.databases import checks as databases_checks
 from portkey_migrate.data.databases import dumps
@@ -102,7 +102,7 @@ MODULES = (
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     inner_folders, fresh_backups,
-    definitions, retention, storage_test, writers, disks_steps, pod_files, empty_claims, copy_checks,
+    definitions, retention, storage_test, writers, disks_steps, pod_files, empty_claims, copy_checks, early_start,
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,
     proxmox_checks, devices, restore, snapshots, proxmox_steps,

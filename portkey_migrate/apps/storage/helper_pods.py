@@ -61,12 +61,13 @@ class HelperPods:
 
     def wait_for(self, look: Callable[[], T], problem: str, pod: Ref | None = None) -> T:
         """Repeats `look` until it returns something. `pod`: the one that has to start for that."""
-        until = self.clock.monotonic() + PATIENCE
+        began = self.clock.monotonic()
         while not (found := look()):
-            if self.clock.monotonic() > until:
+            passed = self.clock.monotonic() - began
+            if passed > PATIENCE:
                 what = f"{problem} after {PATIENCE:.0f} s"
                 raise SendRefused(0, "Pending", f"{what}: {why_it_waits(self.systems[pod.system], pod)}", limit=1000) if pod else Unreachable(what)
-            self.clock.sleep(PAUSE)
+            self.clock.sleep(min(max(passed / 20, PAUSE / 5), PAUSE))
         return found
 
     def refuse_other_users(self, own: Ref, claim: str) -> None:

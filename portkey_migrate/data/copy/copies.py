@@ -3,6 +3,7 @@
 A pass is one object here, `Ref("copies", "Pass", NAMESPACE, "CLAIM.SENDER.PASS")`. It exists while the sender is asked for it. If a Pod is
 lost, the next attempt replaces all helpers, which only costs the time to read both volumes again. `Helpers` are all of them, `Sender` and
 `Receiver` those of one side, and `Pull` is a Pod of earlier releases. They exist until the last one is deleted. `restore` has one Pod.
+Creating `Helpers` starts both Pods without a pass, so that they get ready while the recipe waits for something else.
 
 A pass that keeps files takes two attempts if it needs new Pods: its sender is created only when its receiver runs. So a receiver that is still
 `Pending` cannot have been asked to write.
@@ -44,6 +45,8 @@ SYSTEM, PASS, HELPERS, SENDER, RECEIVER, PULL = "copies", "Pass", "Helpers", "Se
 FIRST, AGAIN, TIMED, LAST = "first", "again", "timed", "last"
 #: The name of the pass that undoes an unfinished copy back.
 RESTORE = "restore"
+#: In a change that creates `Helpers`: the key of their move. Without it, nothing is created.
+IDLE_PODS_OF = "idle-pods-of"
 #: Annotation of a claim without files. Its value is the key of the move that may delete the files on the other side.
 MAY_BE_EMPTY = "portkey-migrate.io/may-be-empty"
 #: The same for a claim whose volume is not the one that the move has filled.
@@ -203,6 +206,10 @@ class Copies(HelperPods):
             for n, ref in enumerate(copy.helpers(change.ref.kind)):
                 self.delete(ref, part(token, n))
             return ""
+        if change.ref.kind == HELPERS:
+            if IDLE_PODS_OF in change.sent_only:
+                self._start_idle_pods(copy, change.sent_only[IDLE_PODS_OF], change.sent_only, token)
+            return ""
         move = str(change.after[MADE_BY_FIELD])
         if failures := len(change.sent_only.get("unusable", ())) + bool(change.sent_only.get("why_full")):
             token = part(token, f"place-{failures}")
@@ -261,8 +268,11 @@ class Copies(HelperPods):
         if copy.name == AGAIN and (self._app_has_started_since(copy, sender.object or {}) or self._has_other_program(copy, sent)):
             return False
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim_on(copy.receiver))
+        address = earlier.get("to") or self._address_of_receiver(copy, move, token)
+        if not earlier:  # it has started while the receiver has waited for its node
+            sender = self._own(copy.pod(copy.sender), move)
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
-        wanted: dict[str, Any] = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, earlier["to"], token)}
+        wanted: dict[str, Any] = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, address, token)}
         if value_at(sender.object, OWNERS) and not sent[copy.sender].get("owners"):
             wanted[OWNERS] = None
         call = part(token, f"reminder-{token.partition('#')[2]}" if reminds else "request")
@@ -350,10 +360,19 @@ class Copies(HelperPods):
             if copy.receiver == "target":  # the receiver of the app's next volume follows this one to its node
                 self._wait_briefly(lambda: value_at(self.systems["target"].read(copy.writer).object, "spec.nodeName"))
             return
+        request = self._request(copy, move, sent, self._address_of_receiver(copy, move, token), token)
+        self._start_program(copy, copy.sender, move, copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, request), token)
+
+    def _start_idle_pods(self, copy: Pass, move: str, sent: Fields, token: str) -> None:
+        with suppress(SendRefused):  # the first pass creates what is missing, and explains a refusal
+            self._start_writer(copy, move, sent, token)
+            self._open_node_port(copy.service, copy.helper, move, part(token, "service"))
+            self._start_program(copy, copy.sender, move, copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, ""), token)
+
+    def _address_of_receiver(self, copy: Pass, move: str, token: str) -> str:
         port = self._open_node_port(copy.service, copy.helper, move, part(token, "service"))
         host = self.wait_for(partial(self._host_of_receiver, copy), f"the Pod {copy.helper} that receives {copy.claim} has no node", copy.writer)
-        pod = copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, self._request(copy, move, sent, f"{host}:{port}", token))
-        self._start_program(copy, copy.sender, move, pod, token)
+        return f"{host}:{port}"
 
     def _wait_briefly(self, look: Callable[[], object]) -> None:
         """Waits for something that a pass can do without."""

@@ -224,6 +224,9 @@ class CopyVolume(_OfPass):
         sent: dict[str, Any] = {**image, **({HAS_EARLIER_FENCE: True} if has_quota else {})}
         if first := recorded_changes.get(f"copy-{FIRST}:source/{self.label}"):
             sent["target"] = first.sent_only.get("target")
+        start = recorded_changes.get(f"start-copy:source/{self.label}")
+        if start is not None and "target" in start.sent_only:  # the first pass has then named only the node of its receiver
+            sent["target"] = start.sent_only["target"]
         again = recorded_changes.get(f"copy-{AGAIN}:source/{self.label}")
         if again is not None and not again.sent_only.get("idle"):  # as in `_earlier_node`: on another node, a hostPath is another folder
             sent["source"] = again.sent_only.get("source")
@@ -335,7 +338,7 @@ class CopyVolume(_OfPass):
     def _pause(self, context: Context) -> float:
         """The pause grows with the pass. In the last one it is downtime."""
         passed = context.seconds_since(f"began:{self.name}")
-        return min(max(passed / 10, 0.03) if self.copy == LAST else max(passed / 4, 0.25), _LONGEST_PAUSE)
+        return min(max(passed / 10, 0.03 if self.copy == LAST else 0.1), _LONGEST_PAUSE)
 
     def _result(self, status: Mapping[str, Any], context: Context) -> CheckResult:
         line, warnings = status["line"], [status["warning"]] if status["warning"] else []
@@ -468,6 +471,10 @@ class EndCopy(_OfPass):
     on_rollback = OnRollback.NOTHING
     helpers: ClassVar[str] = HELPERS
 
+    @property
+    def batch(self) -> str:
+        return self.kind
+
     def ref(self, context: Context) -> Ref:
         return self._pass.removal(self.helpers).ref
 
@@ -477,7 +484,8 @@ class EndCopy(_OfPass):
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
         """After a pass that was interrupted, or that the rollback itself makes."""
         copy = CopyVolume(self.namespace, self.claim, self.sender, self.copy, self.qualified)
-        return copy.name in recorded_changes or copy.rolls_back(recorded_changes)
+        has_idle_pods = self.copy == FIRST and f"start-copy:source/{self.label}" in recorded_changes
+        return has_idle_pods or copy.name in recorded_changes or copy.rolls_back(recorded_changes)
 
     def manual_change(self, recorded_changes: Mapping[str, Change]) -> Change | None:
         return self._pass.removal(self.helpers) if self.rolls_back(recorded_changes) else None
@@ -489,6 +497,21 @@ class EndCopy(_OfPass):
                 f"its Pod on the {' and the '.join(on)} has not ended", Ref(on[0], "Pod", self._pass.pod(on[0]).namespace, ""), "Pods to end"
             )
         return ok("its Pods have ended")
+
+
+class DismissCopy(EndCopy):
+    """Deletes the helpers after their last pass. They end while the recipe goes on, and a later `EndCopy` waits for that."""
+
+    kind = "dismiss-copy"
+    name_format = "{kind}:{sender}/{label}"
+    trial: str = ""  # as in `Pass`
+
+    @property
+    def _pass(self) -> Pass:
+        return Pass(self.namespace, self.claim, self.sender, self.copy, self.trial)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok("its Pods are being deleted")
 
 
 class EndReceiver(EndCopy):

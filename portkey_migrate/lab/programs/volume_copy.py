@@ -162,6 +162,7 @@ class VolumeCopy(Program):
         """For the next request."""
         if not self.options.idle:
             return None
+        self.ends = self.ends or now  # it has started without a request
         return Exit(0) if now >= self.ends + self.options.idle else self.ends + self.options.idle
 
     def _end_request(self, now: float, status: int) -> float | Exit:

@@ -87,7 +87,8 @@ class TrialRun:
         except Blocked as error:
             return self._record_refusal(error, error.safe)
         task = self.subjects.find(self.task)
-        start = StartTrial(self.subjects.full_lifecycle(task), task, "done", self.execution, _raise, "done", draft, asks=self.is_requested)
+        lifecycle = self.subjects.full_lifecycle(task)
+        start = StartTrial(lifecycle, task, "done", self.execution, _raise, "done", draft, asks=self.is_requested, is_kept=keep)
         try:
             declined = start.try_to_fire()
         except Unreachable:

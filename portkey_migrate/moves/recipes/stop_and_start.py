@@ -157,11 +157,12 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         ],
         "protected": [
             *volumes.of_replicas(RetainCopy, inventory),
-            *volumes.end_copies(inventory, "last"),
+            *volumes.dismiss_copies(inventory),
             *callers.after_move(inventory),
             *arrival.restore_own_images("target", inventory),
             *arrival.give_to_helm(inventory),
             *traffic.after_downtime("target"),
+            *volumes.end_copies(inventory, "last"),
             *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
         ],
@@ -249,12 +250,19 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *volumes.check_disks(inventory),
         *([MapUsbDevice(*app.usb)] if app.usb and stops else []),
         *replication.links(inventory),
-        *arrival.try_pods(inventory, "first", meanwhile=traffic_of(inventory).prepare(stops=stops)),
+        *arrival.try_pods(inventory, "first", meanwhile=_start_relays_and_copies(inventory, stops=stops)),
         *callers.after_relays(inventory),
         *([Check("target-ingress-answers")] if inventory.is_public else []),
         *volumes.copy(inventory, "source", "first"),
         *volumes.protect_copies(inventory),
     ]
+
+
+def _start_relays_and_copies(inventory: AppInventory, *, stops: bool) -> list[Item]:
+    """The Pods of the copies are created last, so that they take no room from the others, but before the first wait for a Pod."""
+    relays = traffic_of(inventory).prepare(stops=stops)
+    wait = next((n for n, item in enumerate(relays) if isinstance(item, Check)), len(relays))
+    return [*relays[:wait], *volumes.start_copies(inventory), *relays[wait:]]
 
 
 def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
@@ -265,6 +273,7 @@ def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
     namespaces = [item for namespace in reversed(inventory.target_namespaces) for item in delete_namespace(namespace)]
     return [
         *volumes.stop_copies(inventory, "first"),  # also if Talos has ended
+        *undo(volumes.start_copies(inventory)),
         *volumes.end_copies(inventory, "first"),
         *undo(callers.after_relays(inventory)),
         *traffic_of(inventory).remove(stops=stops),

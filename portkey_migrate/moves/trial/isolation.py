@@ -8,7 +8,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.storage.helper_pods import COPY_PORT
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import CLUSTERS, Ref, Side, value_at
 from portkey_migrate.data.exports.repository import exports_of
@@ -22,6 +24,12 @@ POLICIES_OF_A_CLUSTER = (
     "GlobalNetworkPolicy.crd.projectcalico.org",
     "AdminNetworkPolicy.policy.networking.k8s.io",
 )
+#: The spec of the NetworkPolicy that lets the files in. It selects no Pod of the app, and opens no way out.
+TO_RECEIVERS = {
+    "podSelector": {"matchExpressions": [{"key": COPY_LABEL, "operator": "Exists"}]},
+    "policyTypes": ["Ingress"],
+    "ingress": [{"ports": [{"protocol": "TCP", "port": COPY_PORT}]}],
+}
 
 
 @dataclass(frozen=True)

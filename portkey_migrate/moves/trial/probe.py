@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +34,11 @@ _TIMEOUT = 5.0  # seconds for an answer of the app
 def _say(**fields: object) -> None:
     sys.stdout.write(f"{json.dumps(fields)}\n")
     sys.stdout.flush()
+
+
+def _pauses() -> Iterator[float]:
+    """Seconds between two attempts, without an end. They are short at first, when a change is likely."""
+    return chain(repeat(0.2, 50), repeat(1.0))
 
 
 def connects(address: str) -> bool:
@@ -110,9 +116,9 @@ def _request(connection: http.client.HTTPConnection, path: str, headers: Mapping
 
 def reach(outside: list[str], dns: str) -> None:
     """Says again and again which addresses this Pod reaches."""
-    while True:
+    for pause in _pauses():
         is_cut_off(outside, dns)
-        time.sleep(1)  # `migrate` reads the last line once a second
+        time.sleep(pause)
 
 
 def measure(folder: str) -> None:
@@ -158,12 +164,13 @@ def hold() -> None:
 def ask(requests: Mapping[str, Mapping[str, Any]]) -> None:
     """Says again and again how the app answers at each place, and `since` when."""
     answers: dict[str, dict[str, Any]] = {}
-    while True:
+    for pause in _pauses():
         for place, request in requests.items():
             answer, earlier = answer_at(**request), answers.get(place, {})
             answers[place] = {**answer, "since": earlier["since"] if earlier.get("status") == answer["status"] else time.time()}
         _say(answers=answers)
-        time.sleep(1)  # more requests would slow down an app that is starting
+        has_reached_the_app = any(answer["status"] for answer in answers.values())
+        time.sleep(1 if has_reached_the_app else pause)  # more requests would slow down an app that is starting
 
 
 if __name__ == "__main__":

@@ -12,11 +12,13 @@ from portkey_migrate.core.model.tasks import CopiedObjects
 from portkey_migrate.core.model.trials import TRIAL, tried_app
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.data.copy.copies import FIRST, TIMED
+from portkey_migrate.data.copy.steps import DismissCopy
 from portkey_migrate.data.exports.repository import FOR_A_TRIAL
 from portkey_migrate.data.exports.steps import BackUpVolume, EndExport
 from portkey_migrate.moves.trial.calls import declared_ports, target_ports
 from portkey_migrate.moves.trial.draft import Copy, Draft, with_address
 from portkey_migrate.moves.trial.exports import EndTrialRestore, MeasureRoom, RestoreForTrial
+from portkey_migrate.moves.trial.isolation import TO_RECEIVERS
 from portkey_migrate.moves.trial.pods import POD_NAME, AppPod
 from portkey_migrate.moves.trial.steps import (
     ASKER,
@@ -31,15 +33,15 @@ from portkey_migrate.moves.trial.steps import (
     StartProver,
     StartTrialPod,
 )
-from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, DiscardWithClaim, EndTrialCopy, claim_of_copy, restore_job
+from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, DiscardWithClaim, EndTrialCopy, StartTrialCopy, claim_of_copy, restore_job
 
 
 def namespace_of(app_id: str) -> str:
     return f"pm-try-{own_name(app_id.partition('/')[2])}"
 
 
-def forward(draft: Draft) -> list[Item]:
-    """The copies come before the policy, which would keep their senders out."""
+def forward(draft: Draft, *, is_kept: bool = False) -> list[Item]:
+    """Unless the trial `is_kept`, its removal follows, which ends all Pods together."""
     trial, isolation = draft.namespace, draft.isolation
     side = draft.side
     with_ports = {key: with_address(key, draft.services) for key, spec in draft.services.items() if spec["ports"]}
@@ -56,9 +58,10 @@ def forward(draft: Draft) -> list[Item]:
         *(CopyIntoTrial(trial, key.kind, key.name, key.namespace, side=side) for key in draft.settings),
         *(MakeTrialObject(trial, "Service", name, spec, side=side) for name, spec in services.items()),
         *(MakeTrialObject(trial, CLAIM, copy.claim, copy.spec, side=side) for copy in draft.copies),
-        *(_copy_volumes(draft) if side == "target" else _restore_volumes(draft)),
+        *(_start_copies(draft) if side == "target" else _restore_volumes(draft)),  # the policy would keep restic from its server
         StartProver(trial, "Pod", PROVER, isolation, side=side),
         CutOff(trial, "NetworkPolicy", "pm-cut-off", isolation, side=side),
+        *(_copy_volumes(draft) if side == "target" else ()),
         *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names | _own_name(pod), side=side) for pod in draft.pods),
         JudgeTrial(
             trial,
@@ -75,15 +78,28 @@ def forward(draft: Draft) -> list[Item]:
             draft.cut_off,
             side=side,
         ),
-        *(RemoveFromTrial(trial, "Pod", name, side=side) for name in (PROVER, ASKER)),
+        *(RemoveFromTrial(trial, "Pod", name, side=side) for name in (PROVER, ASKER) if is_kept),
     ]
 
 
+def _start_copies(draft: Draft) -> Iterator[Item]:
+    """The new volumes are created while the isolation is proved."""
+    yield from _for_each_copy(StartTrialCopy, FIRST, draft)
+    if draft.copies:
+        yield MakeTrialObject(draft.namespace, "NetworkPolicy", "pm-to-receivers", TO_RECEIVERS)
+
+
 def _copy_volumes(draft: Draft) -> Iterator[Item]:
-    for name in (FIRST, TIMED):
-        for volume, _, _, place in draft.copies:
-            yield CopyForTrial(volume.namespace, volume.claim, "source", name, qualified=True, trial=draft.namespace, limit=draft.limit, place=place)
-    yield from (_end_copy(copy.volume.namespace, copy.volume.claim, draft.namespace) for copy in draft.copies)
+    """A receiver writes only in a pass, so the app does not wait for its end."""
+    yield from _for_each_copy(CopyForTrial, FIRST, draft)
+    yield from _for_each_copy(CopyForTrial, TIMED, draft)
+    for copy in draft.copies:
+        yield DismissCopy(copy.volume.namespace, copy.volume.claim, "source", FIRST, qualified=True, trial=draft.namespace)
+
+
+def _for_each_copy(step: type[CopyForTrial], name: str, draft: Draft) -> Iterator[Item]:
+    for volume, _, _, place in draft.copies:
+        yield step(volume.namespace, volume.claim, "source", name, qualified=True, trial=draft.namespace, limit=draft.limit, place=place)
 
 
 def _restore_volumes(draft: Draft) -> Iterator[Item]:

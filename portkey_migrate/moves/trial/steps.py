@@ -28,7 +28,7 @@ from portkey_migrate.core.text import duration, listed, shell_word
 from portkey_migrate.moves.trial.calls import calls_outside
 from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
-from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
+from portkey_migrate.moves.trial.verdict import SETTLING, Expected, Sighting, verdict
 from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
 from portkey_migrate.moves.trial.waits import TO_END, given_up, named, unless_never_ended
 from portkey_migrate.systems.kube import kube_of
@@ -41,7 +41,13 @@ ITSELF = ""  # in place of a Service: the name leads to the Pod that asks for it
 #: Exit statuses of a program that cannot be run, is missing, or has an instruction that the processor lacks.
 _CANNOT_RUN = (126, 127, 132)
 Pod = Mapping[str, Any]
-_EACH_SECOND: Mapping[str, Any] = {RETRY_AFTER: 1.0}
+_SHORTEST_PAUSE = 0.2  # seconds between two looks
+_LONGEST_PAUSE = 1.0
+
+
+def _pause(context: Context, wait: str) -> Mapping[str, Any]:
+    """The value of a result that lets the pause between two looks grow with the wait of this name."""
+    return {RETRY_AFTER: min(max(context.seconds_since(f"waiting:{wait}") / 10, _SHORTEST_PAUSE), _LONGEST_PAUSE)}
 
 
 class MakeTrialNamespace(Step):
@@ -73,9 +79,11 @@ class MakeTrialNamespace(Step):
             return ok() if context.exists(Ref(self.side, "ServiceAccount", self.trial, "default")) else not_yet("it has no ServiceAccount yet")
         if not context.exists(change.ref):
             return ok("deleted")
-        # One API service that does not answer keeps every namespace. That must not keep the app from moving.
+        if self.side == "target":  # its Pods have ended. Only the app's next trial needs the name, and waits for it
+            return ok("it is being deleted")
+        # The objects of K3s can be exported next. But one API service that does not answer keeps every namespace.
         is_late = context.seconds_since(f"deleted:{self.trial}") > PATIENCE
-        return warn(f"namespace {self.trial} is still being deleted") if is_late else not_yet("it is being deleted", **_EACH_SECOND)
+        return warn(f"namespace {self.trial} is still being deleted") if is_late else not_yet("it is being deleted", **_pause(context, self.trial))
 
 
 class TrialStep(Step):
@@ -110,12 +118,20 @@ class TrialStep(Step):
         if pod is None or failure_of_pod(pod).text:
             return block(f"{named(ref)} {failure_of_pod(pod).text or 'was deleted'}")
         pending = pending_pod(context, ref)
-        waiting = not_yet(str(pending or f"{named(ref)} has not reported yet"), **_EACH_SECOND)
+        waiting = not_yet(str(pending or f"{named(ref)} has not reported yet"), **_pause(context, name))
         if pending is not None and pending.events.is_pulling and not pending.why:
             context.observations.pop(f"silent:{name}", None)
             return pending.failure(context) or waiting
         is_over = context.seconds_since(f"silent:{name}") > LONGEST_START
         return given_up(context, ref, f"has not reported in {duration(LONGEST_START)}") if is_over else waiting
+
+    def way_out(self, context: Context) -> str:
+        """The sentence about a policy of somebody else that lets the trial out; "" if there is none."""
+        for kind in ("NetworkPolicy", "CiliumNetworkPolicy.cilium.io"):
+            for policy in filter(lets_out, readable(context, self.side, kind) or ()):
+                if policy["metadata"]["namespace"] == self.trial and not value_at(policy, MADE_BY_FIELD):
+                    return f"the new namespace has got the policy {policy['metadata']['name']}, which allows connections out"
+        return ""
 
     def shortage_in(self, context: Context, pod: str, report: Mapping[str, Any]) -> CheckResult | None:
         """A block if the probe in a Pod has found less than the reserve of the live apps."""
@@ -126,7 +142,7 @@ class TrialStep(Step):
 
 
 class MakeTrialObject(TrialStep):
-    """Creates a Service or a claim."""
+    """Creates a Service, a claim or the policy for the copies."""
 
     kind = "trial-object"
     spec: Fields
@@ -207,10 +223,8 @@ class CutOff(TrialStep):
         return {"spec": self.isolation.policy}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        for kind in ("NetworkPolicy", "CiliumNetworkPolicy.cilium.io"):
-            for policy in filter(lets_out, readable(context, self.side, kind) or ()):
-                if policy["metadata"]["namespace"] == self.trial and not value_at(policy, MADE_BY_FIELD):
-                    return block(f"the new namespace has got the policy {policy['metadata']['name']}, which allows connections out")
+        if way_out := self.way_out(context):
+            return block(way_out)
         report = self.report_of(context, PROVER)
         if not report:
             return self.while_silent(context, PROVER)
@@ -226,7 +240,7 @@ def _leak(context: Context, side: Side, isolation: Isolation, who: str, report: 
 
 def _for_a_while(context: Context, problem: str) -> CheckResult:
     """A policy needs some seconds to reach a node."""
-    return block(problem) if context.seconds_since(problem) > PATIENCE / 2 else not_yet("the probe tries the network", **_EACH_SECOND)
+    return block(problem) if context.seconds_since(problem) > PATIENCE / 2 else not_yet("the probe tries the network", **_pause(context, problem))
 
 
 def _probe_pod(context: Context, command: str, settings: Mapping[str, Any]) -> Fields:
@@ -244,6 +258,11 @@ class StartTrialPod(TrialStep):
     spec: Fields
     isolation: Isolation
     names: Mapping[str, str]  # [POD.]SERVICE.NAMESPACE → the Service of the trial that stands for it
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if way_out := self.way_out(context):  # it can have come during the copies
+            raise Blocked(way_out)
+        return super().desired(observed, context)
 
     def sent_only(self, context: Context) -> Fields:
         addresses = {service["metadata"]["name"]: service["spec"]["clusterIP"] for service in context.list(self.side, "Service", self.trial)}
@@ -299,7 +318,8 @@ class JudgeTrial(TrialStep):
             return self.while_silent(context, ASKER)
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
-            return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **_EACH_SECOND).normal_for(30)
+            pause = _pause(context, "start") if seen.problems else {RETRY_AFTER: min(SETTLING - seen.unchanged_for, _LONGEST_PAUSE)}
+            return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **pause).normal_for(30)
         return CheckResult("ok" if result.outcome == PASSED else "warn", asdict(result), result.outcome)
 
     def _mounts_missing_setting(self, context: Context, pod: Pod) -> bool:
@@ -355,7 +375,7 @@ def _lack_of_room(context: Context, side: Side, pods: Mapping[str, Pod]) -> Chec
     for name, pod in pods.items():
         if has_no_node(pod) or value_at(pod, "status.phase") == "Failed":
             text = f"{CLUSTERS[side]} has no place for Pod {name}: {'; '.join(problems_of(pod))}"
-            return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, **_EACH_SECOND)
+            return block(text) if context.seconds_since(f"no-room:{name}") > PATIENCE / 4 else not_yet(text, **_pause(context, name))
     return None
 
 

@@ -16,6 +16,7 @@ from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.sizes import GIB, mebibytes
 from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 from portkey_migrate.data.copy.copies import FIRST, Pass
+from portkey_migrate.data.copy.early_start import StartCopy
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, TRIAL, Job, exports_of
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
@@ -134,6 +135,15 @@ class CopyForTrial(CopyVolume):
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
         return f". {SMALLER_COPY}" if reason == "no-room" else ""
+
+
+class StartTrialCopy(StartCopy, CopyForTrial):
+    """Starts the Pods of a throwaway copy. Those of all volumes start side by side, although their passes take turns."""
+
+    kind = "start-trial-copy"
+
+    def _place_of_receiver(self, context: Context) -> Fields:
+        return self.place
 
 
 class EndTrialCopy(EndCopy):

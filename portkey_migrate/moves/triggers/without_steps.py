@@ -155,7 +155,7 @@ class Adopt(_ByHand):
         """By "namespace/claim": the latest pass to Talos that was begun and not rolled back."""
         recorded = self.subjects.inventory(self.subject)
         rows = sorted((row for _, row in self.subjects.started_rows(self.subject, self.life.first)), key=lambda row: (row.transition, row.n))
-        passes = {row.name.partition(":source/")[2]: row for row in rows if row.name.startswith("copy-") and row.sent_at}
+        passes = {row.name.partition(":source/")[2]: row for row in rows if row.name.startswith(("start-copy:", "copy-")) and row.sent_at}
         volumes = recorded.copied if isinstance(recorded, AppInventory) else ()
         return {f"{volume.namespace}/{volume.claim}": passes[volume.label] for volume in volumes if volume.label in passes}
 

@@ -56,7 +56,7 @@ def ends(questions, monkeypatch):
             return block("Talos has no room") if end == "no-room" else ok(end, outcome=end, start_seconds=None, findings=[FINDING])
 
     monkeypatch.setitem(registry.STEPS, Judge.kind, Judge)
-    monkeypatch.setattr(recipe, "forward", lambda _: [Judge("old", 1)])
+    monkeypatch.setattr(recipe, "forward", lambda _, **__: [Judge("old", 1)])
     monkeypatch.setattr(recipe, "inventory_for_removal", lambda _: CopiedObjects(()))
     monkeypatch.setattr(transitions, "why_never_tried", lambda *_: "")
     for name, value in {"policy_enforcer": "cilium", "not_granted": (), "read_draft": SimpleNamespace(), "_logs": ()}.items():

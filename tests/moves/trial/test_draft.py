@@ -160,7 +160,7 @@ def test_app_runs_only_while_the_policy_exists_and_each_step_can_be_stored():
     draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[service("wiki", "wiki"), *claim("wiki", "data")], volumes=(DATA,))
     back = recipe.TRIAL_TASK.back(Task("migrate-try-wiki", "trial", ""), recipe.inventory_for_removal(draft))["todo"]
     items = [*recipe.forward(draft), *back]
-    order = ["trial-policy:pm-cut-off", "trial-pod:wiki", "trial-removal:wiki", f"undo-namespace:{TRIAL}"]
+    order = ["start-copy:source/wiki/data", "trial-policy:pm-cut-off", "trial-pod:wiki", "trial-removal:wiki", f"undo-namespace:{TRIAL}"]
     assert [item.name for item in items if item.name in order] == order
     assert [stored_items.from_data(json.loads(json.dumps(stored_items.to_data(item)))) for item in items] == items
 

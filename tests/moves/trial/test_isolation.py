@@ -2,10 +2,13 @@
 
 from dataclasses import replace
 
-from portkey_migrate.core.model import Change
+import pytest
+
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import Change, Observation
 from portkey_migrate.moves.trial.isolation import Isolation
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe
-from portkey_migrate.moves.trial.steps import RemoveFromTrial
+from portkey_migrate.moves.trial.steps import RemoveFromTrial, StartTrialPod
 from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest
 from tests.support.two_clusters import TwoClusters
@@ -24,6 +27,12 @@ def test_policy_lets_each_pod_reach_only_its_namespace_and_dns():
     own, dns = policy["egress"]
     assert (policy["podSelector"], policy["policyTypes"], own) == ({}, ["Ingress", "Egress"], {"to": [{"podSelector": {}}]})
     assert {port["port"] for port in dns["ports"]} == {53}
+
+
+def test_policy_that_has_come_since_the_proof_keeps_the_app_from_starting():
+    context = TwoClusters([], [manifest("NetworkPolicy/pm-try-wiki/generated", {"egress": [{}]})]).context()
+    with pytest.raises(Blocked, match="the policy generated"):
+        StartTrialPod("pm-try-wiki", "Pod", "wiki", {}, {}, ISOLATION, {}).first_change(Observation(None), context)
 
 
 def test_removal_waits_for_a_pod_that_is_still_ending():

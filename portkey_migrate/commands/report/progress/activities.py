@@ -58,7 +58,7 @@ _STEPS = (
     ("Restore the volumes", "", "trial-room trial-restore"),
     ("Cut it off, and prove that", "", "trial-prover trial-policy"),
     ("Start and watch the app", "", "trial-pod trial-verdict"),
-    ("", "", "end-trial-copy end-trial-restore discard-trial-volume trial-removal"),
+    ("", "", "start-trial-copy end-trial-copy end-trial-restore discard-trial-volume trial-removal"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),
     ("Remove it from K3s' etcd", "", "remove-etcd-member"),
@@ -111,7 +111,7 @@ _STEPS = (
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
     ("", "", "udp-service udp-slice switch-udp-endpoint divert-udp restore-udp allow-sharing share-address"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports external-ips take-service-address"),
-    ("", "", "keep-sender end-copy end-receiver end-pull end-placeholder end-tag-pull end-export"),
+    ("", "", "start-copy keep-sender dismiss-copy end-copy end-receiver end-pull end-placeholder end-tag-pull end-export"),
     ("", "", "disable-k3s keep-k3s-stopped eject-iso restore-labels-and-taints keep-labels-and-taints talos-secrets pin-target"),
     # ---- only in the moves of earlier releases ----
     ("", "", "probe close closed-service proxy-service proxy-endpoints traefik-probe traefik-probe-middleware traefik-close traefik-transport"),

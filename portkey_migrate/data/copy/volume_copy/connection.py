@@ -27,6 +27,9 @@ from .errors import ConnectionLost, CopyError
 
 VERSION = 5  # of the messages
 HANDSHAKE_SECONDS = 15.0
+#: Seconds for each attempt to connect. A new node port drops packets, which TCP itself would repeat only after one and three seconds.
+_ATTEMPTS = (0.25, 0.25, 0.25, 0.25, 0.5, 0.5)
+_LAST_ATTEMPT = 3.0
 #: Seconds without an answer of the other machine, after which a connection counts as broken. It is also the longest time for which one side may send
 #: while the other one does not read.
 SILENCE = 90
@@ -220,6 +223,13 @@ class Server:
         return channel
 
 
+def _dial(host: str, port: int) -> socket.socket:
+    for seconds in _ATTEMPTS:
+        with contextlib.suppress(TimeoutError):
+            return socket.create_connection((host, port), timeout=seconds)
+    return socket.create_connection((host, port), timeout=_LAST_ATTEMPT)
+
+
 def connect(address: str, key: bytes, watch: Callable[[], None]) -> Channel:
     """Raises CopyError if the server has another key."""
     host, _, port = address.rpartition(":")
@@ -229,7 +239,7 @@ def connect(address: str, key: bytes, watch: Callable[[], None]) -> Channel:
     context.verify_mode = ssl.CERT_NONE  # the proofs below include the certificate
     with contextlib.ExitStack() as after_failure:
         try:
-            sock = after_failure.enter_context(socket.create_connection((host.strip("[]"), int(port)), timeout=HANDSHAKE_SECONDS / 5))
+            sock = after_failure.enter_context(_dial(host.strip("[]"), int(port)))
             channel = Channel(sock, context, is_server=False)
         except OSError as error:
             raise ConnectionLost(str(error)) from error

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import math
 import os
 import sqlite3
 import time
@@ -23,6 +22,7 @@ from .tree import FILE, FOLDER, ROOT, SECOND, WORK, Times, path_of, ranges_below
 #: Seconds since the last change after which no call that writes a file is still running. Such a call changes the time only when it begins.
 AT_REST = 600.0
 _ROUNDS = 6  # the second one finds no difference, or the third if files with several names were replaced
+_FIRST_REQUEST = 3600.0  # seconds for which a new sender waits at least
 _LONGEST_DELAY = 1.0  # seconds before the next attempt to connect
 _RANGES, _ROWS = 256, 250  # in one message
 _UNKNOWN = f"kind = {FILE} AND first ISNULL AND content ISNULL"
@@ -41,7 +41,7 @@ class Sender:
     def serve(self, requests: RequestFile, idle: float) -> None:
         """Ends if no request has come for `idle` seconds after a pass."""
         results = Results(self._state, "sender")
-        text = requests.next(math.inf)
+        text = requests.next(max(idle, _FIRST_REQUEST))
         while text:
             try:
                 request = Request.parse(text)

@@ -97,7 +97,7 @@ def test_kept_trial_of_a_forgotten_app_is_named_and_removed(case):
 
     assert "Its trial stays on Talos" in case.migrate("forget app blog --confirm home")
     assert "Talos, trial: app/blog" in case.migrate("finish -o wide --confirm home")
-    assert "namespace/pm-try-blog" not in leftovers(case)
+    wait_for("the end of the namespace", lambda: "namespace/pm-try-blog" not in leftovers(case))
 
 
 def deploy_drafts(case):
@@ -241,7 +241,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
 
     assert "does not enforce the NetworkPolicy" in case.migrate("try app herald -y", status=3)
 
-    assert "namespace/pm-try-herald" not in leftovers(case)
+    wait_for("the end of the namespace", lambda: "namespace/pm-try-herald" not in leftovers(case))
     status = case.migrate("status app herald")
     assert "was refused" in status
     assert "does not enforce the NetworkPolicy" in status

@@ -33,9 +33,9 @@ def show(text):
 
 
 @contextmanager
-def used(app):
-    """A user writes twenty times a second, and this gives the answers. No write may be lost or doubled."""
-    user = User(f"http://{app}.home.arpa/", rate=20)
+def used(app, rate=20):
+    """A user writes `rate` times a second, and this gives the answers. No write may be lost or doubled."""
+    user = User(f"http://{app}.home.arpa/", rate=rate)
     try:
         wait_for("an answer of K3s", lambda: any(answer.node == "attic" for answer in user.answers))
         yield user.answers

@@ -18,6 +18,7 @@ from portkey_migrate.moves.engine.preview import preview
 from portkey_migrate.moves.recipes.all_at_once import BEGIN
 from portkey_migrate.moves.trial import recipe
 from tests.support import toy_system
+from tests.support.accepting import accepting
 from tests.support.toy_moves import APP, ConfirmingOperator, advance, rollback
 
 MOVE = advance("protected")
@@ -25,7 +26,8 @@ FINDING = "Pod x is not ready"
 
 
 def set_key(harness, trial):
-    harness.plan = replace(harness.plan, apps={"x": replace(APP, trial=trial)})
+    lines = ["app/x:trial"] if trial == "accept-failure" else []
+    harness.plan = replace(accepting(harness.plan, *lines), apps={"x": replace(APP, trial="run" if lines else trial)})
 
 
 @pytest.fixture
@@ -96,7 +98,7 @@ def test_failed_trial_stops_each_move_until_the_plan_accepts_it(harness, questio
         assert FINDING in refusal.why
         assert (harness.state(), harness.values(), questions) == ("prepared", before, [])
 
-    set_key(harness, refusal.result.fixes[0].to_copy.removeprefix("trial: "))
+    harness.plan = accepting(harness.plan, refusal.result.fixes[-1].to_copy)
 
     assert harness.run(MOVE).state == "protected"
     assert questions == ["Go? Its last trial failed, which the plan accepts."]
@@ -175,7 +177,7 @@ def test_failed_trial_stops_the_evening_only_while_the_plan_says_so(harness, que
     for end in ("failed", "no-room"):
         ends.append(end)
         harness.run(try_and_keep)
-        assert harness.run(evening).result.fixes[0].to_copy == "trial: accept-failure"
+        assert harness.run(evening).result.fixes[-1].to_copy == "- app/x:trial"
     set_key(harness, key)
     assert harness.run(evening).state == "done"
     assert questions == [f"Stop all? Trial on K3s {sentence} Talos itself was not tried."]

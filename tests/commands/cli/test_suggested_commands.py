@@ -95,7 +95,7 @@ def _commands_in_code() -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
     hints, texts = [], []
     for file in sorted(CODE.rglob("*.py")):
         source = file.read_text(encoding="utf-8")
-        if "hint=" not in source and "migrate " not in source.replace("portkey_migrate ", ""):
+        if not any(piece in source for piece in ("hint=", '"migrate ', "'migrate ")):
             continue
         nodes, name = list(ast.walk(ast.parse(source))), file.relative_to(REPOSITORY)
         hints += [(f"{name}:{line}", text) for line, text in _hints(nodes)]

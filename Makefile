@@ -1,13 +1,13 @@
 # Each target first creates or updates .venv from requirements.lock. This needs Python 3.11 or newer and a package index.
 #
 # `test-lab` and `e2e` run all their suites, or those that SUITE names: make test-lab SUITE="crash mutation"
-#   SAMPLE=TEXT    runs a part of each suite except volumes and services. The text decides which part.
+#   SAMPLE=TEXT    runs a part of each suite except slow, volumes and services. The text decides which part.
 #   AREA=NAME      runs only the tests on clusters in these folders of tests/e2e/areas.
 #   RELEASE=1      adds the tests on clusters that run only for a release.
 #   ARGS           has the arguments for rehearsals, migration and crash.
 #   PYTEST_ARGS    has those for the other suites, and for `test`.
 
-LAB_SUITES := moves rehearsals migration crash mutation volumes
+LAB_SUITES := slow moves rehearsals migration crash mutation volumes
 E2E_SUITES := clusters conformance services
 AREAS := $(notdir $(wildcard tests/e2e/areas/*))
 
@@ -21,6 +21,8 @@ READY := .venv/.ready
 unexport PYTHONDONTWRITEBYTECODE
 PYTEST_ARGS ?=
 PYTEST := $(BIN)/python -m pytest --numprocesses auto
+# tests/slow.txt divides the tests into two parts. None uses the global random generator, which pytest-randomly would seed three times for each.
+PYTEST_PART := $(PYTEST) --dist worksteal --randomly-dont-reset-seed -p tests.slow
 
 # The first Python on the PATH that is new enough. To use another one: make PYTHON=/path/to/python3.12 demo
 PYTHON ?= $(shell for p in python3 python3.13 python3.12 python3.11 python; do \
@@ -41,10 +43,10 @@ demo: $(READY) ## Move two apps to Talos, back to K3s and to Talos again, in the
 test: $(READY) ## Linters and tests; run this before each commit
 	@command -v strace >/dev/null || echo "strace is not installed: the tests that need it are skipped and listed below" >&2
 	@$(MAKE) --no-print-directory lint >.venv/lint.txt 2>&1 & linters=$$!; \
-		$(PYTEST) --dist worksteal $(PYTEST_ARGS); status=$$?; \
+		$(PYTEST_PART) --part=quick $(PYTEST_ARGS); status=$$?; \
 		if wait $$linters; then echo "The linters found nothing."; else cat .venv/lint.txt; status=1; fi; exit $$status
 
-test-lab: ## The long suites in the lab: SUITE=moves|rehearsals|migration|crash|mutation|volumes
+test-lab: ## The long suites in the lab: SUITE=slow|moves|rehearsals|migration|crash|mutation|volumes
 	+@$(call run-suites,$(LAB_SUITES))
 
 e2e: ## The suites with real programs: SUITE=clusters|conformance|services or AREA=NAME (clusters need root)
@@ -103,6 +105,10 @@ clean: ## Delete .venv, caches and build files, but never state/
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # ---- the suites of `test-lab` ----
+
+# The tests that `make test` has no time for. They run whole also in a sample.
+suite-slow: $(READY)
+	@$(PYTEST_PART) --part=slow $(PYTEST_ARGS)
 
 # Apps and whole homes move in labs with faults, crashes and other operators.
 suite-moves: $(READY)

@@ -11,7 +11,7 @@ from portkey_migrate.moves.rollback import written
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
-#: `make test` has no time for these journals, so `make test-lab SUITE=moves` reads them.
+#: A run of CI has no time for all of these journals, so `make test-lab SUITE=moves` reads them.
 READ_WITH_THE_MOVES = [
     point
     for point in replay.points()

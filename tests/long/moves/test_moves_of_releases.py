@@ -1,4 +1,4 @@
-"""Today's version continues and rolls back what a release has begun. `tests/releases` runs a few of these cases in `make test`."""
+"""Today's version continues and rolls back what a release has begun. `tests/releases` runs a few of these cases in each run of CI."""
 
 import pytest
 

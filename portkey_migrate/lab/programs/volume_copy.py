@@ -156,7 +156,7 @@ class VolumeCopy(Program):
             return {**vars(options), "pass": "last" if options.last else "early"}
         metadata = self.pod["metadata"]
         pod = world.store.get(self.cluster, "Pod", metadata["namespace"], metadata["name"]) or self.pod
-        return cast("Object", json.loads(pod["metadata"].get("annotations", {}).get(_REQUEST, "{}")))
+        return cast("Object", json.loads(pod["metadata"].get("annotations", {}).get(_REQUEST) or "{}"))
 
     def _wait(self, now: float) -> float | Exit | None:
         """For the next request."""

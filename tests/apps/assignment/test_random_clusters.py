@@ -73,4 +73,5 @@ def calls_for(apps):
 
 
 def test_work_grows_in_proportion_to_the_number_of_apps():
+    calls_for(10)  # the first call in a process also compiles patterns, whatever the number of apps
     assert calls_for(100) < 11 * calls_for(10)

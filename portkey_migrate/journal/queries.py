@@ -171,6 +171,12 @@ class ReadOnlyJournal(Queries):
         answer: T = self._answers_without_file[question]
         return answer
 
+    def subject(self, id_: str) -> Subject:
+        """An empty journal has no subject. `_answer` keeps no error, so it would open a database each time to find that out."""
+        if not self._path.exists():
+            raise KeyError(id_)
+        return super().subject(id_)
+
     def has_todays_format(self) -> bool:
         with reading_as_stored(self._path) as db:
             return formats.format_of(db) == formats.CURRENT

@@ -8,6 +8,7 @@ import yaml
 from tests.support.loaded_home import LoadedHome
 
 CASES = Path(__file__).parent / "cases"
+FAST_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 @pytest.fixture
@@ -17,7 +18,7 @@ def load(tmp_path, monkeypatch):
     def loaded(*parts, talos=()):
         on_k3s = []
         for part in parts:
-            on_k3s += yaml.safe_load_all((CASES / f"{part}.yaml").read_text()) if isinstance(part, str) else [part]
+            on_k3s += yaml.load_all((CASES / f"{part}.yaml").read_text(), FAST_LOADER) if isinstance(part, str) else [part]
         return LoadedHome(tmp_path, monkeypatch, on_k3s, talos)
 
     return loaded

@@ -80,8 +80,9 @@ class Kube(KubeQuestions, ContainerLogs):
         kind = "Application" if ref.kind == "Operation" else ref.kind
         thing = self.raw(kind, ref.namespace, ref.name)
         versions = self._read_versions.__dict__.setdefault("by_object", {})  # for `_version_for_watch`
-        # A check can read an object twice, and decide to wait by what it saw first.
-        versions.setdefault((kind, ref.namespace, ref.name), str(value_at(thing, "metadata.resourceVersion") or ""))
+        version = str(value_at(thing, "metadata.resourceVersion") or "")
+        if versions.setdefault((kind, ref.namespace, ref.name), version) != version:
+            versions[kind, ref.namespace, ref.name] = None  # a check can have decided to wait by either read, so no list may equal it
         if thing is None:
             return Observation(None)
         meta = thing["metadata"]

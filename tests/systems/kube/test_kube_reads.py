@@ -258,6 +258,17 @@ def test_watch_does_not_wait_for_a_deletion_between_two_reads(api: Api) -> None:
     assert [request.query for request in api.requests if request.path == list_path] == ["limit=500"]
 
 
+def test_watch_does_not_wait_for_an_object_that_is_missing_again(api: Api) -> None:
+    kube = api.kube()
+    api.on("GET", ONE, error_reply(404, "NotFound", "not yet", name="speedtest", group="apps", kind="deployments"), reply(200, DEPLOYMENT))
+    list_path = "/apis/apps/v1/namespaces/speedtest/deployments"
+    api.on("GET", list_path, reply(200, {"metadata": {"resourceVersion": "60"}, "items": []}))
+    assert kube.read(REF).object is None
+    assert kube.read(REF).object is not None
+    kube.watch("Deployment", "speedtest", "", 5)
+    assert [request.query for request in api.requests if request.path == list_path] == ["limit=500"]
+
+
 def test_watch_without_a_version_starts_at_the_version_of_a_list(api: Api) -> None:
     """The object has not changed since the read."""
     kube = api.kube()

@@ -79,9 +79,10 @@ class MakeTrialNamespace(Step):
             return ok() if context.exists(Ref(self.side, "ServiceAccount", self.trial, "default")) else not_yet("it has no ServiceAccount yet")
         if not context.exists(change.ref):
             return ok("deleted")
-        if self.side == "target":  # its Pods have ended. Only the app's next trial needs the name, and waits for it
-            return ok("it is being deleted")
-        # The objects of K3s can be exported next. But one API service that does not answer keeps every namespace.
+        # The objects of K3s can be exported next, and a trial without a verdict can have filled the disk that the move needs.
+        if self.side == "target" and JUDGING_STEP in context.results:
+            return ok("it is being deleted")  # only the app's next trial needs the name, and waits for it
+        # One API service that does not answer keeps every namespace. That must not keep the app from moving.
         is_late = context.seconds_since(f"deleted:{self.trial}") > PATIENCE
         return warn(f"namespace {self.trial} is still being deleted") if is_late else not_yet("it is being deleted", **_pause(context, self.trial))
 

@@ -6,13 +6,14 @@ from types import SimpleNamespace
 import pytest
 
 from portkey_migrate.core.model import Change, Observation, Ref
+from portkey_migrate.core.model.results import ok
 from portkey_migrate.data.copy.copies import FIRST, Pass
 from portkey_migrate.data.exports.repository import BACKUP, FOR_A_TRIAL, Job
 from portkey_migrate.data.exports.steps import BackUpVolume
 from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.moves.trial.exports import MeasureRoom, RestoreForTrial
 from portkey_migrate.moves.trial.isolation import Isolation
-from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, RemoveFromTrial, StartProver
+from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, MakeTrialNamespace, RemoveFromTrial, StartProver
 from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, restore_job
 from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest
@@ -81,6 +82,17 @@ def test_pod_that_never_ends_gets_the_command_that_removes_it():
     result = wait_for(RemoveFromTrial(TRIAL, "Pod", "wiki"), APP)
     assert result.verdict == "block"
     assert "delete pod wiki --force" in result.fix
+
+
+@pytest.mark.parametrize(
+    ("side", "results", "verdict"),
+    [("target", {JUDGE.name: ok()}, "ok"), ("target", {}, "not-yet"), ("source", {JUDGE.name: ok()}, "not-yet")],
+)
+def test_removal_waits_for_the_namespace_only_on_k3s_or_without_a_verdict(side, results, verdict):
+    ending = [manifest(f"Namespace//{TRIAL}")]
+    context = replace(TwoClusters(ending, ending).context(), clock=FakeClock(), results=results)
+    step = MakeTrialNamespace(TRIAL, side)
+    assert step.verify(Change(step.ref(context), {}, None), context).verdict == verdict
 
 
 def test_claim_that_never_ends_holds_no_move():

@@ -241,7 +241,7 @@ def test_trial_is_refused_before_the_app_starts_if_policies_have_no_effect(case,
 
     assert "does not enforce the NetworkPolicy" in case.migrate("try app herald -y", status=3)
 
-    wait_for("the end of the namespace", lambda: "namespace/pm-try-herald" not in leftovers(case))
+    assert "namespace/pm-try-herald" not in leftovers(case)
     status = case.migrate("status app herald")
     assert "was refused" in status
     assert "does not enforce the NetworkPolicy" in status

@@ -31,13 +31,21 @@ Restart=always
 ExecStart=/usr/local/bin/k3s \\
     {arguments}
 """
+#: The default key exchange takes most of the processor time of a login, and `migrate` logs in for each command.
+SSHD_CONFIG = """\
+HostKey /etc/ssh/host_key
+AuthorizedKeysFile /etc/ssh/authorized_keys
+PasswordAuthentication no
+StrictModes no
+KexAlgorithms curve25519-sha256
+"""
 ETC = {
     "group": "".join(f"{name}:x:{number}:\n" for name, number in USERS.items()),
     "passwd": "".join(f"{name}:*:{number}:{number}::/:/bin/bash\n" for name, number in USERS.items()),
     "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
     "resolv.conf": f"nameserver {COMPUTER}\n",
     "pam.d/other": "auth required pam_deny.so\naccount required pam_permit.so\nsession required pam_permit.so\n",
-    "ssh/sshd_config": "HostKey /etc/ssh/host_key\nAuthorizedKeysFile /etc/ssh/authorized_keys\nPasswordAuthentication no\nStrictModes no\n",
+    "ssh/sshd_config": SSHD_CONFIG,
     "sudoers": "Defaults env_reset, secure_path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin\nadmin ALL=(ALL) NOPASSWD: ALL\n",
 }
 #: The real programs, which read the disks of the machine instead of this computer's.

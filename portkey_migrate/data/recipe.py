@@ -44,9 +44,9 @@ def _retain(inventory: AppInventory) -> list[Item]:
 
 
 def _folder_claims(inventory: AppInventory) -> list[Item]:
-    places = ((volume.namespace, volume.folder, f"@{volume.namespace}" if volume.disk and volume.qualified else "") for volume in inventory.folders)
+    places = [(volume.namespace, volume.folder, f"@{volume.namespace}" if volume.disk and volume.qualified else "") for volume in inventory.folders]
     links = dict.fromkeys(LinkTopFolder(volume.disk) for volume in inventory.volumes if volume.disk and volume.path_on_disk == LINK_TO_TOP)
-    return [*(step(*place) for place in places for step in (MakeFolderVolume, MakeFolderClaim)), *links]
+    return [*(MakeFolderVolume(*place) for place in places), *(MakeFolderClaim(*place) for place in places), *links]
 
 
 def _for_links(step: type[LookForLinks | EndLookForLinks], inventory: AppInventory) -> list[Item]:

@@ -116,6 +116,11 @@ class MakeClaim(Step):
     verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
     claim: str  # its `Volume.label`
 
+    @property
+    def batch(self) -> str:
+        """Each claim can need the binder's next full pass (facts/kubernetes#volume-before-claim)."""
+        return "claims"
+
     def ref(self, context: Context) -> Ref:
         volume = _volume(context, self.claim)
         return Ref("target", "PersistentVolumeClaim", volume.namespace, volume.claim)

@@ -185,6 +185,10 @@ class MakeFolderClaim(MakeFolderVolume):
 
     kind = "folder-claim"
 
+    @property
+    def batch(self) -> str:
+        return self.kind
+
     def ref(self, context: Context) -> Ref:
         return Ref("source", "PersistentVolumeClaim", self.namespace, self._volume(context).claim)
 

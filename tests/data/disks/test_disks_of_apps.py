@@ -1,4 +1,4 @@
-"""Which disks can move, and the order in which a move and a rollback mount them. tests/e2e/areas/volumes/test_data_disks.py runs the commands."""
+"""Which disks can move, and the order in which a move and a rollback mount them. tests/e2e/areas/machines/test_data_disks.py runs the commands."""
 
 import shlex
 from contextlib import nullcontext

@@ -11,6 +11,7 @@ from portkey_migrate.moves.rollback import written
 from portkey_migrate.systems.talos.configuration import Setup
 from tests.releases import replay
 
+RECORDS_OF_NO_CHECK = (written.NAME, "downtime-was-interrupted")
 #: A run of CI has no time for all of these journals, so `make test-lab SUITE=moves` reads them.
 READ_WITH_THE_MOVES = [
     point
@@ -49,7 +50,7 @@ def check_reading(point, tmp_path, monkeypatch, capsys):
         assert all(move["answers"] for move in moves if (move["transition"]["leaves"], move["transition"]["reaches"]) == ("planned", "prepared"))
     for entry in entries:
         for record in entry.check_records:
-            assert record.check == written.NAME or registry.check_by_id(record.check)
+            assert record.check in RECORDS_OF_NO_CHECK or registry.check_by_id(record.check)
             assert record.result.verdict
         if entry.move is None:
             continue

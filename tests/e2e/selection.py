@@ -10,7 +10,7 @@ from tests.e2e.durations import key_of
 #: A run for a release also has the tests with the mark `for_releases`, and each repetition.
 IS_RELEASE = bool(os.environ.get("RELEASE"))
 #: In seconds.
-SHORT_BELOW = 30
+SHORT_BELOW = 60
 LONG_FROM = 200
 SAMPLE_SIZES = {"long": 1, "usual": 2, "short": 12}
 #: Each sample starts Cilium, and so has this test.

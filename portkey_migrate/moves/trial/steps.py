@@ -28,7 +28,7 @@ from portkey_migrate.core.text import duration, listed, shell_word
 from portkey_migrate.moves.trial.calls import calls_outside
 from portkey_migrate.moves.trial.isolation import Isolation, lets_out
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe, probe_container
-from portkey_migrate.moves.trial.verdict import Expected, Sighting, verdict
+from portkey_migrate.moves.trial.verdict import SETTLING, Expected, Sighting, verdict
 from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
 from portkey_migrate.moves.trial.waits import TO_END, given_up, named, unless_never_ended
 from portkey_migrate.systems.kube import kube_of
@@ -319,7 +319,7 @@ class JudgeTrial(TrialStep):
             return self.while_silent(context, ASKER)
         seen = self._sighting(context, seconds, pods, reports)
         if (result := verdict(seen, self.patience)) is None:
-            pause = _pause(context, "start") if seen.problems else {RETRY_AFTER: min(seen.settling - seen.unchanged_for, _LONGEST_PAUSE)}
+            pause = _pause(context, "start") if seen.problems else {RETRY_AFTER: min(SETTLING - seen.unchanged_for, _LONGEST_PAUSE)}
             return not_yet(next(iter(seen.problems), "it is ready, and is watched for a moment"), None, "the app", **pause).normal_for(30)
         return CheckResult("ok" if result.outcome == PASSED else "warn", asdict(result), result.outcome)
 
@@ -358,7 +358,6 @@ class JudgeTrial(TrialStep):
             cut_off=self.cut_off,
             was_rejected=any(report.get("rejected") for report in reports.values()),
             is_on_k3s=self.side == "source",
-            is_probed=not any(restarts) and all(map(_is_probed, pods.values())),
         )
 
     def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:
@@ -370,10 +369,6 @@ class JudgeTrial(TrialStep):
         if not any(causes) and any(change.ref.kind == CLAIM for change in context.changes.values()):
             causes.append("Its data was copied while it ran, with any lock file or unfinished write")
         return [*dict.fromkeys(filter(None, causes))]
-
-
-def _is_probed(pod: Pod) -> bool:
-    return all("readinessProbe" in container for container in pod["spec"]["containers"])
 
 
 def _lack_of_room(context: Context, side: Side, pods: Mapping[str, Pod]) -> CheckResult | None:

@@ -23,7 +23,6 @@ from portkey_migrate.core.text import duration, listed
 
 #: Seconds for which a ready app is watched. One without a readiness probe is ready before it crashes, or makes its first call.
 SETTLING = 10.0
-_SHORTEST_SETTLING = 5.0
 #: An app that does not work and may lack something is given up after these seconds, or after so many times its start on K3s.
 _WAITING_FOR_OTHERS = 90.0
 _SLOWER_THAN_ON_K3S = 3
@@ -71,15 +70,6 @@ class Sighting:
     cut_off: str = ""  # what the app's own policies will refuse on Talos
     was_rejected: bool = False  # the network has rejected a call, whose address can be unknown
     is_on_k3s: bool = False
-    is_probed: bool = False  # each of its containers has a readiness probe, and none has restarted
-
-    @property
-    def settling(self) -> float:
-        """Seconds for which it is watched. They are fewer only after a quick start, whose end both its own probes and its pages have shown."""
-        pages = {expected.compare(answer.status) for _, expected, answer in self.answers if expected.request["path"]}
-        if not self.is_probed or pages != {"alike"} or self.problems or self.not_reached or self.start_seconds is None:
-            return SETTLING
-        return min(max(self.start_seconds, _SHORTEST_SETTLING), SETTLING)
 
     @property
     def may_lack_something(self) -> bool:
@@ -128,7 +118,7 @@ def verdict(seen: Sighting, patience: float) -> TrialResult | None:
 
 def _result(seen: Sighting, patience: float) -> TrialResult | None:
     is_starting = seen.unready or any(answer.is_failure and expected.compare(answer.status) == "different" for _, expected, answer in seen.answers)
-    has_settled = not is_starting and seen.unchanged_for >= seen.settling
+    has_settled = not is_starting and seen.unchanged_for >= SETTLING
     limit = patience if is_starting else patience + SETTLING
     waits_in_vain = seen.may_lack_something and seen.unchanged_for >= max(_WAITING_FOR_OTHERS, _SLOWER_THAN_ON_K3S * seen.start_on_k3s)
     if not (has_settled or seen.is_hopeless or seen.seconds >= limit or waits_in_vain):

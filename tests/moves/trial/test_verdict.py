@@ -61,22 +61,3 @@ def test_calls_to_others_do_not_excuse_a_failure_that_they_cannot_cause(seen):
 
 def test_app_that_calls_others_and_starts_slowly_on_k3s_is_awaited():
     assert verdict(Sighting(130, 120, HANGS, calls=["192.0.2.5:443"], start_on_k3s=80), PATIENCE) is None
-
-
-@pytest.mark.parametrize(
-    ("difference", "seconds"),
-    [
-        ({}, 5),
-        ({"start_seconds": 8}, 8),
-        ({"start_seconds": 60}, 10),
-        ({"is_probed": False}, 10),
-        ({"answers": ()}, 10),
-        ({"answers": answering(404, of_pod=404)}, 10),
-        ({"answers": answering(400)}, 10),
-        ({"calls": ["192.0.2.5:25"]}, 10),
-    ],
-)
-def test_only_a_quick_app_with_probes_and_right_answers_is_watched_for_less_than_ten_seconds(difference, seconds):
-    seen = {"answers": answering(200), "start_seconds": 2, "is_probed": True} | difference
-    assert verdict(Sighting(80, seconds - 0.1, **seen), PATIENCE) is None
-    assert verdict(Sighting(80, seconds, **seen), PATIENCE) is not None

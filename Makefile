@@ -21,7 +21,7 @@ READY := .venv/.ready
 unexport PYTHONDONTWRITEBYTECODE
 PYTEST_ARGS ?=
 PYTEST := $(BIN)/python -m pytest --numprocesses auto
-# tests/slow.txt divides the tests into two parts. None uses the global random generator, which pytest-randomly would seed three times for each.
+# tests/slow.txt divides the tests into two parts. No test uses the global random generator, which pytest-randomly would seed three times for each.
 PYTEST_PART := $(PYTEST) --dist worksteal --randomly-dont-reset-seed -p tests.slow
 
 # The first Python on the PATH that is new enough. To use another one: make PYTHON=/path/to/python3.12 demo

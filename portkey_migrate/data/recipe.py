@@ -127,7 +127,7 @@ def check_one_writer(inventory: AppInventory, side: Side) -> list[Item]:
 
 
 def start_copies(inventory: AppInventory) -> list[Item]:
-    """After the placeholders were created."""
+    """Starts the Pods of the first copies. It has to follow the creation of the placeholders."""
     return [StartCopy(volume.namespace, volume.claim, "source", FIRST, volume.qualified) for volume in inventory.copied]
 
 

@@ -177,12 +177,11 @@ def pods_fit_on_other_nodes(context: Context) -> CheckResult:
 @check(real_case="../machines/k3s/test_node_checks.py::test_database_must_keep_a_node", reads=("source",), sources="facts/kubernetes#image-pulls")
 def waiting_apps_can_move(context: Context) -> CheckResult:
     """Records the answers and images of the apps that may wait, for their moves. None loses the only node of a database."""
-    node, records = context.node, {}
-    pods = (
-        [pod for pod in pods_on(context, node.name) if may_wait(pod, node, context)]
-        if node and context.plan.accepted("waiting", f"node/{node.name}")
-        else []
-    )
+    node = context.node
+    records = {}
+    pods = []
+    if node and context.plan.accepted("waiting", f"node/{node.name}"):
+        pods = [pod for pod in pods_on(context, node.name) if may_wait(pod, node, context)]
     bound = [name_of(pod) for pod in pods if sum(is_selected(pod, other) for other in context.list("source", "Node")) <= 1]
     for app in sorted({app for pod in pods for app in apps_of_pod(context, "source", pod)}):
         try:

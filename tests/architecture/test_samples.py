@@ -54,6 +54,15 @@ def test_sample_has_one_long_test_and_a_new_test_counts_as_long():
     assert selection.sampled(items, EVERYTHING, {}) == items
 
 
+def test_samples_reach_each_file():
+    items = [Item("test_it", path=file) for file in FILES]
+    never_drawn = set(items)
+    for seed in range(400):
+        record = {durations.key_of(item): (2, 90, 400)[seed % 3] for item in items}
+        never_drawn -= set(selection.sampled(items, Sample(str(seed)), record))
+    assert not never_drawn
+
+
 def test_quick_test_of_a_shared_home_counts_as_usual():
     items = [Item(name, ("clusters",)) for name in "abc"]
     assert samples(items, dict.fromkeys("abc", 5)) == {("a", "b"), ("a", "c"), ("b", "c")}

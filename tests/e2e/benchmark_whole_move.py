@@ -22,11 +22,11 @@ from tests.e2e.case import Case
 from tests.e2e.operating import PLAN_NAME, install_wheel
 from tests.e2e.site.network import run
 
-RELEASE = "723e3c26"
+BASELINE = "723e3c26"
 NOW = "now"
 ROUNDS = int(os.environ.get("ROUNDS", "2"))
 LIMIT = 0.7  # for the ratio of the medians
-LIMIT_OF_DOWNTIME = 1.1  # a tenth for noise: the app's readiness probe alone adds up to a second
+LIMIT_OF_DOWNTIME = 1.0
 SHORT = 0.3  # seconds; the profile sums up shorter steps
 IMAGES = (DEFAULT_IMAGES[COPY_IMAGE], "haproxy", "registry.example/notes:1")
 
@@ -42,7 +42,7 @@ class Move(NamedTuple):
 
 
 def install_release(folder):
-    run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", RELEASE)
+    run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", BASELINE)
     run("tar", "-x", "-C", folder, "-f", folder / "source.tar")
     return install_wheel(folder, folder / "source")
 
@@ -89,8 +89,8 @@ def move(case):
 def show_profile(moves):
     """The mean seconds of each step, in the order of today's move."""
     short = Counter()
-    show(f"{'':46}{RELEASE:>10}{NOW:>10}")
-    for step in {**moves[NOW][0].steps, **moves[RELEASE][0].steps}:
+    show(f"{'':46}{BASELINE:>10}{NOW:>10}")
+    for step in {**moves[NOW][0].steps, **moves[BASELINE][0].steps}:
         means = {version: statistics.mean(one.steps[step] for one in moves[version]) for version in moves}
         if max(means.values()) < SHORT:
             short.update(means)
@@ -100,23 +100,23 @@ def show_profile(moves):
 
 
 def show_row(title, seconds, note=""):
-    show(f"{title:46}{seconds[RELEASE]:10.1f}{seconds[NOW]:10.1f}{note}")
+    show(f"{title:46}{seconds[BASELINE]:10.1f}{seconds[NOW]:10.1f}{note}")
 
 
 def compare(title, moves, figure):
     """Shows the medians of a figure, and returns their ratio."""
     medians = {version: statistics.median(map(figure, moves[version])) for version in moves}
-    ratio = medians[NOW] / medians[RELEASE]
+    ratio = medians[NOW] / medians[BASELINE]
     show_row(title, medians, f"{ratio:8.2f}")
     return ratio
 
 
 def test_whole_move_is_faster_than_that_of_the_release(tmp_path_factory, installed, site, clusters):
-    commands = {RELEASE: install_release(tmp_path_factory.mktemp("release")), NOW: installed}
+    commands = {BASELINE: install_release(tmp_path_factory.mktemp("release")), NOW: installed}
     run(sys.executable, "-m", "compileall", "-q", "-j0", *(folder.parent for folder in commands.values()))  # as pip does for an owner
     pull_images(clusters)
-    moves = {RELEASE: [], NOW: []}
-    for version in (NOW, RELEASE) * ROUNDS:  # what is still cold counts against today's move
+    moves = {BASELINE: [], NOW: []}
+    for version in (NOW, BASELINE) * ROUNDS:  # what is still cold counts against today's move
         case = Case(tmp_path_factory.mktemp("case"), commands[version], site, *clusters)
         moved = move(case)
         case.clean_up()

@@ -40,8 +40,13 @@ def test_list_of_proxies_blocks_until_it_has_the_planned_pod_network(load, monke
     found = ["10.42.0.0/16 /config/configuration.yaml"]
     monkeypatch.setattr(trusted_proxies, "run_in", lambda *_: CommandResult(0, "\n".join(found), ""))
     home.init(all_at_once=True)
-    refusals = {(check["check"], check["fix"].splitlines()[0]) for check in home.preflight() if check["verdict"] == "block"}
+    blocks = [check for check in home.preflight() if check["verdict"] == "block"]
+    refusals = {(check["check"], check["fix"].splitlines()[0]) for check in blocks}
     assert refusals == {("app-trusts-the-new-proxies", "add 10.44.0.0/16 to that list, on K3s")}
+    for check in blocks:
+        _, advice, line = check["fix"].splitlines()
+        assert advice == "or accept this below `accept-losses:` in phases/migration.yaml:"
+        assert line.startswith(f"- {check['subject']}:trusted-proxies:")
     home.edit("phases/migration.yaml", "edition: 6", "edition: 4")
     assert {check["verdict"] for check in home.preflight() if check["check"] == "app-trusts-the-new-proxies"} - {"skip"} == {"warn"}
     found.append("10.44.0.0/16 /config/configuration.yaml")

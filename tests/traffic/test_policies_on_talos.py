@@ -123,7 +123,7 @@ def test_policy_that_talos_does_not_enforce_is_a_loss_of_its_own_app(app):
     home = beside_shop(policy("ingress", "192.0.2.0/24", namespace=app), target=[])
     result = home.check(CHECK)
     assert result.verdict == "block"
-    assert [line.rpartition(":")[0] for line in first_yaml(result)] == [f"app/{app}:policies"]
+    assert first_yaml(result) == [f"app/{app}:policies:{app}/guard"]
     home.plan = accepting(home.plan, *first_yaml(result))
     assert home.check(CHECK).verdict == "ok"
 

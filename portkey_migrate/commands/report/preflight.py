@@ -180,7 +180,11 @@ class Preflight(NamedTuple):
             ]
         hints = [str(hint) for refusal in self._refusals.values() for hint in refusal.hints]
         warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
-        number = len(warnings) + len(self.lint.warnings if self.lint else ()) + len(self.doctor.findings if self.doctor else ()) - len(problems)
+        number = len(warnings)
+        if self.lint:
+            number += len(self.lint.warnings)
+        if self.doctor:
+            number += len(self.doctor.findings) - len(problems)
         return [
             *out,
             Line("no check blocks the move" + (f", {count(number, 'warning')}" if number else ""), prefix="✔ "),

@@ -39,7 +39,11 @@ def _untried_versions(plan: Plan) -> list[str]:
 def _changed_methods(plan: Plan, state: Path) -> Iterator[PlanWarning]:
     """A warning for each entry whose method was changed after its first move. The subject keeps the recorded method until it is rolled back."""
     snapshot = load(state, page=None)
-    for subject in (subject for subject in snapshot.subjects if subject.id in snapshot.recorded) if snapshot and not snapshot.untrusted else ():
+    if snapshot is None or snapshot.untrusted:
+        return
+    for subject in snapshot.subjects:
+        if subject.id not in snapshot.recorded:
+            continue
         planned = method_text(plan.method_of(subject.id), plan.strategy_of(subject.id))
         recorded = method_text(subject.method, subject.strategy)
         if subject.kind != "node" and (entry := plan.entry(subject.id)) and planned != recorded:

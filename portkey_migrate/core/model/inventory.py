@@ -99,12 +99,11 @@ class OpenPort:
     is_local: bool = False  # `externalTrafficPolicy: Local`: only a node that has a Pod of the Service answers
     is_forwarded: bool = False  # it is a UDP port that each cluster leads to the one on which the app runs (`traffic/udp`)
     sharing_key: str = ""  # the same for all Services that get one new address on Talos; "": it has its address alone, or that moves
+    external_ips: tuple[str, ...] = ()  # those of its Service that it keeps on Talos, because machines have them
 
     @property
     def label(self) -> str:
         return f"{self.namespace}/{self.service}:{self.port}"
-
-    external_ips: tuple[str, ...] = ()  # those of its Service that it keeps on Talos, because machines have them
 
     @property
     def is_dns(self) -> bool:

@@ -16,7 +16,9 @@ TASK_PREFIX = "task/migrate-try-"
 JUDGING_STEP = "judge-trial"  # the values of its result are a `TrialResult`
 PASSED, FAILED, INCONCLUSIVE = "passed", "failed", "inconclusive"
 NOT_TRIED = "not-tried"  # in JSON, in place of an outcome
-RUN, SKIP = "run", "skip"  # the values of `App.trial`
+#: The values of `App.trial`.
+RUN = "run"
+SKIP = "skip"
 COPY_LIMIT = 5 * GIB  # a volume with more data starts empty
 
 

@@ -269,7 +269,7 @@ class Copies(HelperPods):
             return False
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim_on(copy.receiver))
         address = earlier.get("to") or self._address_of_receiver(copy, move, token)
-        if not earlier:  # it has started while the receiver has waited for its node
+        if not earlier:  # an idle sender can have changed during the wait for that address
             sender = self._own(copy.pod(copy.sender), move)
         # Any change of the Pod makes the kubelet write the file again. Another request would cancel a pass that has just begun.
         wanted: dict[str, Any] = {MARK_FIELD: token} if reminds else {REQUEST_FIELD: self._request(copy, move, sent, address, token)}

@@ -33,7 +33,7 @@ class StartCopy(CopyVolume):
         return {**sent, "target": place, IDLE_PODS_OF: context.key}
 
     def _place_of_receiver(self, context: Context) -> Fields | None:
-        """None: it could choose the node of the volume. The placeholder has to do that, because it asks for the room that the app needs."""
+        """None while the volume has no node. The placeholder has to choose that node, because it asks for the room that the app needs."""
         if not value_at(context.get(self._pass.written_claim).object, _SELECTED_NODE):
             return None
         return {**place_of_app(context, "target", self.namespace, self.claim), "volumes": []}

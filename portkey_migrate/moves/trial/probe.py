@@ -118,7 +118,7 @@ def reach(outside: list[str], dns: str) -> None:
     """Says again and again which addresses this Pod reaches."""
     for pause in _pauses():
         is_cut_off(outside, dns)
-        time.sleep(pause)
+        time.sleep(pause)  # nothing tells a Pod when a policy has reached it
 
 
 def measure(folder: str) -> None:

@@ -82,7 +82,7 @@ class Kube(KubeQuestions, ContainerLogs):
         versions = self._read_versions.__dict__.setdefault("by_object", {})  # for `_version_for_watch`
         version = str(value_at(thing, "metadata.resourceVersion") or "")
         if versions.setdefault((kind, ref.namespace, ref.name), version) != version:
-            versions[kind, ref.namespace, ref.name] = None  # a check can have decided to wait by either read, so no list may equal it
+            versions[kind, ref.namespace, ref.name] = None  # it changed between two reads, so the next watch returns at once
         if thing is None:
             return Observation(None)
         meta = thing["metadata"]

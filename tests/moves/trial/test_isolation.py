@@ -4,9 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from portkey_migrate.apps.network.network_policies import applies_to
+from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Observation
-from portkey_migrate.moves.trial.isolation import Isolation
+from portkey_migrate.moves.trial.isolation import TO_RECEIVERS, Isolation
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe
 from portkey_migrate.moves.trial.steps import RemoveFromTrial, StartTrialPod
 from tests.support.fake_clock import FakeClock
@@ -41,3 +43,10 @@ def test_removal_waits_for_a_pod_that_is_still_ending():
     contexts = [TwoClusters([], on_talos).context() for on_talos in ([pod], [])]
     contexts = [replace(context, clock=FakeClock()) for context in contexts]
     assert [step.verify(Change(step.ref(context), {}, None), context).verdict for context in contexts] == ["not-yet", "ok"]
+
+
+def test_policy_for_the_copies_opens_no_pod_of_the_app():
+    policy = {"spec": TO_RECEIVERS}
+    assert applies_to(policy, {COPY_LABEL: "pm-copy-1"})
+    assert not applies_to(policy, {"app": "wiki"})
+    assert TO_RECEIVERS["policyTypes"] == ["Ingress"]

@@ -11,7 +11,7 @@ from tests.e2e.shared_home import in_home
 from tests.e2e.site import platforms
 from tests.e2e.site.waiting import wait_for
 
-pytestmark = in_home("committed", "blog.yaml", users=False)
+pytestmark = in_home("committed", "blog.yaml")
 
 UI = (CASES / "blog.yaml").read_text().replace("example/blog", "example/longhornio/longhorn-ui").replace("blog", "disks")
 ROUTE_OF_TRAEFIK = """
@@ -27,7 +27,7 @@ def moved(case):
     """The first test moves the only app of the home."""
     if case.reports.apps().get("blog", {}).get("state") != "committed":
         case.migrate("advance app blog --to committed -y")
-        case.site.set_address("blog.home.arpa", case.target.machine.address)
+    case.site.set_address("blog.home.arpa", case.target.machine.address)
     return case
 
 

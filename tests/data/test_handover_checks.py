@@ -15,6 +15,7 @@ from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.ports import HttpReply
 from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.registry import check_by_id
+from tests.support.accepting import accepting
 from tests.support.vaultwarden import KEY, NAME, VOLUME, Clusters, attachment, backup, lease, make_object, pod
 
 Fault = Callable[[Clusters], Any]
@@ -245,6 +246,25 @@ def test_missing_backup_is_a_warning(clusters: Clusters) -> None:
     view = clusters.context()
     view.inventory = replace(view.inventory, backups=()) if view.inventory else None
     assert check_by_id("backup-is-fresh").run(view).verdict == "warn"
+
+
+def overdue_backup(clusters, *lines, **spec):
+    _status("source", lastSyncTime="2026-01-09T06:30:00Z")(clusters)
+    clusters.source.get("ReplicationSource")["spec"].update(spec)
+    context = clusters.context()
+    return check_by_id("backup-is-fresh").run(replace(context, plan=accepting(context.plan, *lines)))
+
+
+def test_overdue_backup_of_volsync_is_accepted_by_the_printed_line(clusters):
+    line = overdue_backup(clusters).fixes[-1].to_copy
+    assert line == f"- app/{NAME}:volsync-backup:{NAME}/{NAME}"
+    assert overdue_backup(clusters, line).verdict == "warn"
+    assert overdue_backup(clusters, f"{line}-cache").verdict == "block"
+
+
+def test_no_line_accepts_a_paused_source_which_would_not_make_the_safety_backup(clusters):
+    result = overdue_backup(clusters, f"app/{NAME}:volsync-backup", paused=True)
+    assert (result.verdict, result.fix) == ("block", "remove `paused` from it, and wait for its next backup")
 
 
 def test_safety_backup_that_has_not_ended_is_waited_for(clusters: Clusters) -> None:

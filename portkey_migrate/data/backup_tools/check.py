@@ -12,7 +12,7 @@ from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.findings import judged, report
 from portkey_migrate.core.hints import FileEdit, Fix
-from portkey_migrate.core.model import AppInventory, Ref
+from portkey_migrate.core.model import AppInventory, Ref, value_at
 from portkey_migrate.core.model.findings import Finding
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, unknown, warn, worst_of
 from portkey_migrate.core.plan.secrets import hide
@@ -65,11 +65,12 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
     )
     if coverage.last is None:
         return block("no backup has finished yet", fix, **values)
-    if not coverage.is_fresh(context.now()):
-        return block(
-            f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'})", fix, **values
-        )
-    return ok(f"{values['value']} old, limit {values['threshold']}", **values)
+    if coverage.is_fresh(context.now()):
+        return ok(f"{values['value']} old, limit {values['threshold']}", **values)
+    what = f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'})"
+    if value_at(source, "spec.paused"):  # it would not make the backup of the move either
+        return block(f"{what}, and ReplicationSource {ref.name} is paused", "remove `paused` from it, and wait for its next backup", **values)
+    return report(context, "volsync-backup", [coverage.claim], what, fix, **values)
 
 
 def _of_other_tools(context: Context, places: Sequence[str]) -> Iterator[CheckResult]:

@@ -8,6 +8,7 @@ import pytest
 from portkey_migrate.core.model import Observation
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.fake_cluster import FakeCluster
+from tests.support.journals import EMPTY_PLAN
 
 
 def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-01-09T12:00", retain=None):
@@ -15,6 +16,8 @@ def verdict(check, *, schedule="0 3 * * *", ended="2026-01-09T03:01", now="2026-
     inventory = SimpleNamespace(backups=("notes/notes",), volumes=(), replicated=())
     context = SimpleNamespace(inventory=inventory, get=lambda _: Observation(source), now=lambda: datetime.fromisoformat(f"{now}Z"))
     context.system = lambda _: FakeCluster()
+    context.plan = EMPTY_PLAN
+    context.subject = "app/notes"
     return check_by_id(check).run(context).verdict
 
 

@@ -73,6 +73,8 @@ def test_vaultwarden_is_guarded_moved_and_rolled_back(case, proxmox, backups):
         assert case.blocking_checks("app vaultwarden") == ["backup-is-fresh"]
         assert objects(case) == before
         assert "backup" in assert_report(case, "planned", "source")["note"]
+        assert case.accept_losses(case.migrate("preflight app vaultwarden", status=3)) == ["app/vaultwarden:volsync-backup"]
+        assert "accepted by the plan: the newest backup is 96h old" in case.migrate("preflight app vaultwarden")
 
     case.migrate("advance app vaultwarden -y")
     assert_report(case, "prepared", "source")

@@ -80,6 +80,10 @@ class Migration(ABC):
         """When the downtime of this move or rollback began. None: none is recorded."""
         return None
 
+    def end_of_row(self, name: str) -> datetime | None:
+        """When a row was completed in the downtime of this move or rollback. None: that downtime has not completed it."""
+        return None
+
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
         """The other apps whose moves need an object, or the step of that name on it (`moves/engine/shared_steps.py`)."""
         return ()

@@ -136,7 +136,9 @@ class Traffic:
     def after_downtime(self, side: Side) -> list[Item]:
         """When nobody uses the relays any more that have left the Services on `side`, where the app runs."""
         relays = self.inventory.relays
-        items: list[Item] = [CountConnections("source", relay, self._settle(side, self._holding), "end-lead-back", side) for relay in relays[:1]]
+        settle = self._settle(side, self._holding)
+        last_switch = next((item.name for item in reversed(self.after_start(side))), "")
+        items: list[Item] = [CountConnections("source", relay, settle, "end-lead-back", side, last_switch) for relay in relays[:1]]
         items += [EndLeadBack(OTHER_SIDE[side], relay) for relay in relays]
         if relays and self.inventory.hosts:  # the way back has hidden an ingress controller that still sends users to the relay
             check = Check("source-answers-publicly" if side == "source" else "app-answers-publicly")

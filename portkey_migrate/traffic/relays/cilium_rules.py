@@ -16,7 +16,8 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
 from portkey_migrate.core.cluster.names import RELAY_LABEL, to_name
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import AppInventory, Side, value_at
-from portkey_migrate.core.model.results import CheckResult, not_yet, warn
+from portkey_migrate.core.model.results import CheckResult, not_yet, ok, warn
+from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.traffic.relays.discovery import service_selects
 
 #: Seconds by which a pause can grow. With the longest pause, that is within the timeout of a step.
@@ -25,29 +26,44 @@ _AGENT = "cilium-agent"
 _READ_TABLE = ("cilium-dbg", "bpf", "lb", "list", "-o", "json")
 _PATIENCE = 10.0  # seconds, for one agent
 _NEXT_LOOK = 0.5
+_TO_READ = 0.5  # seconds before the end of a pause at which the tables are read, which takes about as long
 Table = Mapping[str, set[str]]  # by the address of a Service: those to which a node leads it
 
 
 def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Context) -> CheckResult:
     """The result of the `pause` of a step, or `not-yet` while a node lags. It never fails: a rollback has to end."""
     name = f"Cilium follows {step} {context.key}"
-    if context.inventory is None or name in context.observations:
-        return pause
-    try:
-        agents = _agents(side, context)  # during the pause, so that a cluster without Cilium loses no time
-        if not pause.passes or not agents:
+    if name not in context.observations:
+        try:
+            agents = _agents(side, context) if context.inventory is not None else ()  # early, so that a cluster without Cilium loses no time
+            if not agents:
+                return pause
+            if (left := pause.values.get(RETRY_AFTER, 0.0)) > _TO_READ:
+                return _repeated_after(pause, left - _TO_READ)
+            prolonged = context.seconds_since(f"wait until {name}") if pause.passes else 0.0
+            seen = _compare_tables(side, agents, context, is_last=prolonged >= LONGEST_LAG)
+        except Unreachable:
             return pause
-        context.seconds_since(f"wait until {name}")
-        tables = context.in_parallel([partial(_read_table, side, agent, context) for agent in agents])
-        lag = next(_lags(side, agents, tables, context.inventory, context), "")
-    except Unreachable:
-        return pause
-    if lag and context.seconds_since(f"wait until {name}") < LONGEST_LAG:
-        return not_yet(lag, None, "Cilium to follow", **{RETRY_AFTER: _NEXT_LOOK})
-    context.observations[name] = True
-    if lag:
+        if not seen.passes:
+            return seen
+        context.observations[name] = seen
+        pause = pause if pause.passes else _repeated_after(pause, 0.0)  # reading has taken a part of it
+    seen = context.observations[name]
+    return pause.changed(verdict=seen.verdict, message=seen.message) if pause.passes else pause
+
+
+def _repeated_after(pause: CheckResult, seconds: float) -> CheckResult:
+    return pause.changed(values={**pause.values, RETRY_AFTER: seconds})
+
+
+def _compare_tables(side: Side, agents: Sequence[Manifest], context: Context, *, is_last: bool) -> CheckResult:
+    tables = context.in_parallel([partial(_read_table, side, agent, context) for agent in agents])
+    lag = next(_lags(side, agents, tables, inventory_of(context), context), "")
+    if not lag:
+        return ok("Cilium has followed" if all(tables) else "Cilium could not be asked whether it has followed")
+    if is_last:
         return warn(f"{lag} after {LONGEST_LAG:.0f} s, so connections there can fail")
-    return pause.changed(message="Cilium has followed" if all(tables) else "Cilium could not be asked whether it has followed")
+    return not_yet(lag, None, "Cilium to follow", **{RETRY_AFTER: _NEXT_LOOK})
 
 
 def _agents(side: Side, context: Context) -> list[Manifest]:

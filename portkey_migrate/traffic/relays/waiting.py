@@ -49,17 +49,22 @@ class CountConnections(Settle):
     kind = "count-connections"
     name_format = "{kind}:{serves}/{relay.namespace}/{relay.name}"
     serves: Side  # where the app runs
+    since: str = ""  # the row that has taken the last relay out of the Services there. The pause counts from its end
 
     def seconds_to_verify(self, context: Context) -> float:
         return self.timeout + self.seconds + context.plan.connection_wait
 
+    def _seconds_left(self, seconds: float, change: Change, context: Context) -> float:
+        left = super()._seconds_left(seconds, change, context)
+        switched = context.migration.end_of_row(self.since) if self.since else None
+        return left if switched is None else min(left, seconds - (context.now() - switched).total_seconds())
+
     def verify(self, change: Change, context: Context) -> CheckResult:
-        if not (pause := super().verify(change, context)).passes:
-            return pause
+        pause = super().verify(change, context)
         far_side = OTHER_SIDE[self.serves]
         way_back = context.changes.get(LeadBack(far_side, self.relay).name)
         if way_back is None or not way_back.after:
-            return _not_counted(f"{CLUSTERS[far_side]} has not led them back")
+            return _not_counted(f"{CLUSTERS[far_side]} has not led them back") if pause.passes else pause
         if not (followed := once_cilium_follows(pause, self.serves, self.name, context)).passes:
             return followed
         far = _ask_entrance(far_side, context)

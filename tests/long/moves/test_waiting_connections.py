@@ -1,5 +1,8 @@
 """The switches that let connections wait do not hold up a slow start, a resumed move, or a rollback while Talos is silent."""
 
+import json
+from datetime import datetime
+
 import pytest
 
 from tests.long.moves.test_rollbacks_end import APP, moved
@@ -24,6 +27,24 @@ def test_relay_leaves_the_services_of_an_app_whose_start_outlasts_the_wait(tmp_p
     assert "✔ scale-up:target" not in said
     assert "✔ undo-stand-by-relay:target" in said
     assert "That is over connection-wait (30s): requests may have failed" in said
+
+
+def seconds_from_the_switch_to_the_count(move, switch):
+    ends = {}
+    for entry in json.loads(move.operator.run_command("history", "-o", "json").out)["entries"]:
+        for row in (entry["transition"] or {}).get("rows", ()):
+            ends[row["name"].partition(":")[0]] = row["doneAt"]
+    return (datetime.fromisoformat(ends["count-connections"]) - datetime.fromisoformat(ends[switch])).total_seconds()
+
+
+def test_ingress_nginx_has_five_seconds_to_follow_in_each_move_and_rollback(tmp_path):
+    with moved(tmp_path) as move:
+        pauses = [seconds_from_the_switch_to_the_count(move, "stand-by-relay")]
+        move.run("rollback")
+        pauses.append(seconds_from_the_switch_to_the_count(move, "undo-activate-relay"))
+        move.run("advance")
+        pauses.append(seconds_from_the_switch_to_the_count(move, "stand-by-relay"))
+    assert all(5 <= pause < 6 for pause in pauses), pauses
 
 
 def test_restored_selector_is_not_taken_for_a_rollback_by_hand(tmp_path):

@@ -29,7 +29,7 @@ NOT_COUNTED = {"waited": None, "longest_wait": None, "given_up": None, "still_wa
 @pytest.fixture
 def context():
     context = home()
-    context.migration = SimpleNamespace(start_of_downtime=context.now)
+    context.migration = SimpleNamespace(start_of_downtime=context.now, end_of_row={}.get)
     way_back = LeadBack("source", context.inventory.relays[0])
     context.changes = {way_back.name: Change(way_back.ref(context), {}, {"spec.selector.relay": "wiki"})}
     for system in context.systems.values():
@@ -60,6 +60,13 @@ def count(context):
 @pytest.mark.parametrize(("until", "expected"), [(0, PAUSE), (11, 11), (999, PAUSE + WAIT)])
 def test_connections_are_led_back_until_the_entrance_has_none_or_the_wait_is_over(context, busy, until, expected):
     context.systems["source"].proxy = lambda **_: says(**busy) if context.clock.at < until else says()
+    count(context)
+    assert context.clock.at == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(("ago", "expected"), [(2, 1), (60, 0), (-60, PAUSE)], ids=["in-the-move", "resumed", "clock-set-back"])
+def test_pause_counts_from_the_moment_at_which_the_relay_has_left_the_services(context, ago, expected):
+    context.migration.end_of_row = {"stand-by-relay:target/wiki/wiki": context.now() - timedelta(seconds=ago)}.get
     count(context)
     assert context.clock.at == pytest.approx(expected)
 
@@ -121,17 +128,12 @@ def test_a_downtime_does_not_get_the_count_of_the_next_one():
     assert [(one.message, one.values["given_up"]) for one in counts] == [("connections not counted", None), ("2 given up", 2)]
 
 
-@pytest.mark.parametrize(
-    ("lag", "seconds", "words"),
-    [(0, PAUSE, "has followed"), (8, 8, "has followed"), (999, PAUSE + LONGEST_LAG, "can fail"), (None, PAUSE, "not be asked")],
-)
-def test_an_app_stops_when_cilium_no_longer_leads_to_it(context, lag, seconds, words):
-    def run(*_):
-        if lag is None:
-            return CommandResult(1, "", "forbidden")
-        backend = "10.42.0.1" if context.clock.at < lag else "10.42.0.2"
-        return CommandResult(0, json.dumps({"10.43.0.7:80/TCP (1)": [f"{backend}:8080/TCP (4) (1)"]}), "")
+def table(backend):
+    return CommandResult(0, json.dumps({"10.43.0.7:80/TCP (1)": [f"{backend}:8080/TCP (4) (1)"]}), "")
 
+
+def add_cilium(context, run):
+    """The Service selects the relay. `run` answers for the agent."""
     agent = {"nodeName": "cellar", "containers": [{"name": "cilium-agent"}]}
     context.systems["target"].put(
         manifest("DaemonSet/kube-system/cilium", {"template": {"spec": agent}}),
@@ -141,8 +143,33 @@ def test_an_app_stops_when_cilium_no_longer_leads_to_it(context, lag, seconds, w
         pod("wiki/relay", {"is": "relay"}, "10.42.0.2"),
     )
     context.runner = run
+
+
+@pytest.mark.parametrize(
+    ("lag", "seconds", "words"),
+    [
+        (0, PAUSE, "has followed"),
+        (2.9, PAUSE, "has followed"),
+        (8, 8, "has followed"),
+        (999, PAUSE + LONGEST_LAG, "can fail"),
+        (None, PAUSE, "not be asked"),
+    ],
+)
+def test_an_app_stops_when_cilium_no_longer_leads_to_it(context, lag, seconds, words):
+    def run(*_):
+        if lag is None:
+            return CommandResult(1, "", "forbidden")
+        return table("10.42.0.1" if context.clock.at < lag else "10.42.0.2")
+
+    add_cilium(context, run)
     assert words in result_of(Settle("target", context.inventory.relays[0], PAUSE, "stop"), context).message
     assert context.clock.at == pytest.approx(seconds)
+
+
+def test_reading_the_table_of_cilium_does_not_prolong_a_pause(context):
+    add_cilium(context, lambda *_: context.clock.sleep(0.25) or table("10.42.0.2"))
+    assert result_of(Settle("target", context.inventory.relays[0], PAUSE, "stop"), context).message == "Cilium has followed"
+    assert context.clock.at == pytest.approx(PAUSE)
 
 
 def test_one_lost_reply_does_not_end_the_search_for_cilium(context, monkeypatch):

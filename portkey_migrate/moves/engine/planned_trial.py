@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import timedelta
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, LogExcerpt
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import App
@@ -28,13 +29,13 @@ from portkey_migrate.moves.trial.volumes import CopyForTrial
 _CURRENT_FOR = timedelta(hours=1)
 
 
-def try_before_downtime(run: TrialRun, app: App) -> None:
-    """Raises `Blocked` if the trial has failed and the plan does not accept that."""
+def try_before_downtime(run: TrialRun, app: App, checked: Context | None = None) -> None:
+    """Raises `Blocked` if the trial has failed and the plan does not accept that. `checked`: as in `TrialRun.run`."""
     journal = run.subjects.journal
     trial = journal.latest_trials().get(run.app)
     logs: Sequence[LogExcerpt] = ()
     if trial is None or not _is_current(run, trial) or _unaccepted_failure(run, app, trial):
-        ended = run.run(_copy_limit(run, trial))
+        ended = run.run(_copy_limit(run, trial), checked=checked)
         logs = ended.logs if isinstance(ended, Judged) else ()
         trial = journal.latest_trials()[run.app]
     if failure := _unaccepted_failure(run, app, trial):

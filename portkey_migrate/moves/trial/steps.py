@@ -15,7 +15,7 @@ from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL, LONGEST_STA
 from portkey_migrate.apps.workloads.pod_problems import cannot_start, hanging_containers, has_no_node, newest_warning, problems_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.conditions import condition_of
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_ready
+from portkey_migrate.core.cluster.context import RETRY_AFTER, Context, is_finished, is_ready
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.errors import Blocked
@@ -50,6 +50,11 @@ def _pause(context: Context, wait: str) -> Mapping[str, Any]:
     return {RETRY_AFTER: min(max(context.seconds_since(f"waiting:{wait}") / 10, _SHORTEST_PAUSE), _LONGEST_PAUSE)}
 
 
+def _may_end_later(context: Context, side: Side) -> bool:
+    """The objects of K3s can be exported next, and a trial without a verdict can have filled the disk that the move needs."""
+    return side == "target" and JUDGING_STEP in context.results
+
+
 class MakeTrialNamespace(Step):
     """Creates the namespace of a trial. With its profile, the API server itself refuses a Pod that could reach its node."""
 
@@ -79,8 +84,7 @@ class MakeTrialNamespace(Step):
             return ok() if context.exists(Ref(self.side, "ServiceAccount", self.trial, "default")) else not_yet("it has no ServiceAccount yet")
         if not context.exists(change.ref):
             return ok("deleted")
-        # The objects of K3s can be exported next, and a trial without a verdict can have filled the disk that the move needs.
-        if self.side == "target" and JUDGING_STEP in context.results:
+        if _may_end_later(context, self.side):
             return ok("it is being deleted")  # only the app's next trial needs the name, and waits for it
         # One API service that does not answer keeps every namespace. That must not keep the app from moving.
         is_late = context.seconds_since(f"deleted:{self.trial}") > PATIENCE
@@ -164,7 +168,7 @@ class CopyIntoTrial(TrialStep):
 
 
 class RemoveFromTrial(TrialStep):
-    """Deletes an object, and waits until it is gone. A Pod that outlived the policy of its namespace would no longer be cut off."""
+    """Deletes an object. It waits until the containers of a Pod have ended, because they would not be cut off without the policy."""
 
     kind = "trial-removal"
     timeout = 5 * PATIENCE
@@ -180,8 +184,11 @@ class RemoveFromTrial(TrialStep):
         return any((change.ref.kind, change.ref.name) == (self.object_kind, self.object) for change in recorded_changes.values())
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        if not context.exists(change.ref):
+        seen = context.get(change.ref)
+        if seen.object is None:
             return ok("deleted")
+        if seen.deleting and _may_end_later(context, self.side) and (self.object_kind != "Pod" or is_finished(seen.object)):
+            return ok("it is being deleted")
         waiting = not_yet(f"{self.object_kind} {self.object} has not ended", Ref(self.side, self.object_kind, self.trial, ""))
         if self.object_kind == "Pod":
             return unless_never_ended(waiting, context, [change.ref])

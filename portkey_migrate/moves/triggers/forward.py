@@ -66,8 +66,8 @@ class _Forward(Model):
 
     @computed_once
     def _checks(self) -> tuple[dict[str, CheckDefinition], datetime]:
-        """By id, and one time for all: they share the results of LIST calls, so they see the same state."""
-        return {check.id: check for check in self.applicable_checks()}, self.context.refresh().now()
+        """By id, and one time for all. They share the results of LIST calls with each other, and with the discovery just before them."""
+        return {check.id: check for check in self.applicable_checks()}, self.context.now()
 
     def run_check(self, id_: str) -> None:
         if self.refusals:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model.trials import tried_app
 from portkey_migrate.moves.engine.questions import ask
@@ -66,10 +68,10 @@ class RefuseTrial(_OfTrial):
 class AdvanceAfterTrial(Advance):
     """Leaves `prepared`. The trial is the last guard, because it takes the longest, and a check names a known obstacle better."""
 
-    try_app: Callable[[], None]  # raises an error to refuse
+    try_app: Callable[[Context], None]  # gets the context of the checks, and raises an error to refuse
 
     def no_guard_blocks(self) -> bool:
         if super().no_guard_blocks():
-            self.keep_refusal(self.try_app)
+            self.keep_refusal(partial(self.try_app, self.context))
             self.context.refresh()
         return not self.refusals

@@ -8,6 +8,8 @@ from portkey_migrate.apps.network.network_policies import applies_to
 from portkey_migrate.core.cluster.names import COPY_LABEL
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Observation
+from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.trials import JUDGING_STEP
 from portkey_migrate.moves.trial.isolation import TO_RECEIVERS, Isolation
 from portkey_migrate.moves.trial.pods import PROBE, behind_probe
 from portkey_migrate.moves.trial.steps import RemoveFromTrial, StartTrialPod
@@ -43,6 +45,15 @@ def test_removal_waits_for_a_pod_that_is_still_ending():
     contexts = [TwoClusters([], on_talos).context() for on_talos in ([pod], [])]
     contexts = [replace(context, clock=FakeClock()) for context in contexts]
     assert [step.verify(Change(step.ref(context), {}, None), context).verdict for context in contexts] == ["not-yet", "ok"]
+
+
+@pytest.mark.parametrize(("phase", "verdict"), [("Pending", "not-yet"), ("Running", "not-yet"), ("Succeeded", "ok"), ("Failed", "ok")])
+def test_after_a_verdict_the_removal_waits_only_until_the_containers_have_ended(phase, verdict):
+    pod = manifest("Pod/pm-try-wiki/wiki", status={"phase": phase})
+    pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    context = replace(TwoClusters([], [pod]).context(), clock=FakeClock(), results={JUDGING_STEP: ok()})
+    step = RemoveFromTrial("pm-try-wiki", "Pod", "wiki")
+    assert step.verify(Change(step.ref(context), {}, None), context).verdict == verdict
 
 
 def test_policy_for_the_copies_opens_no_pod_of_the_app():

@@ -36,6 +36,7 @@ from portkey_migrate.core.cluster.names import (
 )
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import Fix, back_to_planned
+from portkey_migrate.core.items import Item
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, Side, escape_key, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA, NO_FENCE
@@ -256,6 +257,13 @@ def prepare_fence(side: Side, inventory: AppInventory, *, closed: bool) -> list[
         policy = [step(side, switch.namespace, inventory.own_name) for step in (MakeFencePolicy, BindFencePolicy) if isinstance(switch, LabelFence)]
         steps += [*policy, switch] if closed else [switch, *policy]
     return steps
+
+
+def prepare_closed_fence(inventory: AppInventory, meanwhile: Sequence[Item]) -> list[Item]:
+    """Creates the fence of Talos. `meanwhile` runs while the API server loads a new policy, which takes up to a second."""
+    steps = prepare_fence("target", inventory, closed=True)
+    labels = [step for step in steps if isinstance(step, LabelFence)]
+    return [*(step for step in steps if step not in labels), *meanwhile, *labels]
 
 
 def close_fence(side: Side, inventory: AppInventory) -> list[Fence]:

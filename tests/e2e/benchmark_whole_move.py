@@ -1,7 +1,7 @@
 """The time of `migrate advance` from `planned` to `protected` with a trial, beside that of release 0.3.0.
 
     tests/e2e/run tests/e2e/benchmark_whole_move.py -s
-    ROUNDS=3 tests/e2e/run tests/e2e/benchmark_whole_move.py -s
+    ROUNDS=5 tests/e2e/run tests/e2e/benchmark_whole_move.py -s
 
 Each move has a new home with one small app, and the unchanged plan that its own `migrate init` writes. No request may fail.
 """
@@ -24,7 +24,7 @@ from tests.e2e.site.network import run
 
 BASELINE = "723e3c26"
 NOW = "now"
-ROUNDS = int(os.environ.get("ROUNDS", "2"))
+ROUNDS = int(os.environ.get("ROUNDS", "3"))
 LIMIT = 0.7  # for the ratio of the medians
 LIMIT_OF_DOWNTIME = 1.0
 SHORT = 0.3  # seconds; the profile sums up shorter steps

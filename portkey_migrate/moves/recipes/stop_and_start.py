@@ -6,7 +6,7 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 
 from __future__ import annotations
 
-from portkey_migrate.apps.fence import close_fence, open_fence, prepare_fence, release_fence
+from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
 from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets, delete_namespace
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.installation import SnapshotFiles
@@ -107,11 +107,10 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *platforms.check_paused(source, target),
             *arrival.pin_images_again(inventory),
             *arrival.compare_images(inventory),
-            *arrival.try_pods(inventory, "again"),
             *back_up(inventory),
             *count_and_dump(app, inventory),
             *replication.follow(inventory, "target"),
-            *volumes.copy(inventory, "source", "again"),
+            *arrival.try_pods(inventory, "again", meanwhile=volumes.copy(inventory, "source", "again")),
             *volumes.check_copy_back(inventory),
             *volumes.record_writer(inventory),
             *volumes.check_downtime(inventory),
@@ -238,11 +237,13 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *arrival.pin_images(inventory),
         *arrival.compare_images(inventory),
     ]
-    return [
-        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
-        *prepare_fence("target", inventory, closed=True),
+    before_objects = [
         *(prepare_fence("source", inventory, closed=False) if stops else []),  # now, so that the downtime needs only a patch to close it
         *callers.before_objects(inventory),
+    ]
+    return [
+        *(MakeNamespace(namespace) for namespace in (*inventory.namespaces, *inventory.route_namespaces) if not inventory.installed),
+        *prepare_closed_fence(inventory, meanwhile=before_objects),
         *([*volumes.prepare_source(inventory), *volumes.create_missing_claims(inventory)] if inventory.installed and stops else objects),
         *scale("target", inventory, up=False),
         *addresses.prepare(inventory),

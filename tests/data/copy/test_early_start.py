@@ -15,5 +15,6 @@ def test_pods_start_early_only_if_the_claim_has_its_node(annotations, pods):
     home.attempt(StartCopy(APP, APP, "source", "first"))
 
     assert [len(home.helpers(side)) for side in SIDES] == [pods, pods]
+    assert len(home.helpers("source", "Service")) == pods  # for the test of the copy back
     home.start(FIRST)
     assert home.request()["pass"] == "early"

@@ -89,10 +89,11 @@ def test_release_takes_each_repetition(monkeypatch, is_release, count):
 def test_tests_without_the_shared_clusters_run_first_and_no_home_is_split():
     home = SimpleNamespace(name="home", args=("plain",))
     last = Item("last", ("clusters",), (home, SimpleNamespace(name="ends_home")))
-    first = Item("first", ("clusters",), (home,))
+    middle = Item("middle", ("clusters",), (home,))
+    first = Item("first", ("clusters",), (home, SimpleNamespace(name="begins_home")))
     alone = Item("alone", ("clusters",))
     machine = Item("machine")
-    assert selection.ordered([last, alone, first, machine]) == [machine, alone, first, last]
+    assert selection.ordered([last, middle, alone, first, machine]) == [machine, alone, first, middle, last]
 
 
 def test_record_keeps_the_other_tests_and_forgets_those_that_are_gone(tmp_path):

@@ -32,6 +32,7 @@ HOME_ENDS = pytest.StashKey()
 def pytest_configure(config):
     config.addinivalue_line("markers", "stages(*names): the test runs only at these stages of its file's journey")
     config.addinivalue_line("markers", "home(name, share): set by `in_home` of shared_home.py")
+    config.addinivalue_line("markers", "begins_home: the test runs first in its shared home, where no app has begun to move")
     config.addinivalue_line("markers", "ends_home: the test runs last in its shared home, and no other can use that afterwards")
     config.addinivalue_line("markers", "for_releases: the test runs only with RELEASE=1, or if its file is named")
     # A sample runs beside other suites, and a release repeats more.

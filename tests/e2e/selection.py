@@ -61,10 +61,11 @@ def sampled(items, sample, durations):
 def ordered(items):
     """The shared clusters use the processors from their start to the end of the run, so the tests that do without them come first.
 
-    The tests of a home follow each other, and the one that ends it is their last.
+    The tests of a home follow each other, from the one that begins it to the one that ends it.
     """
 
     def place(item):
-        return "clusters" in item.fixturenames, home_of(item) or (), bool(item.get_closest_marker("ends_home"))
+        in_home = bool(item.get_closest_marker("ends_home")) - bool(item.get_closest_marker("begins_home"))
+        return "clusters" in item.fixturenames, home_of(item) or (), in_home
 
     return sorted(items, key=place)

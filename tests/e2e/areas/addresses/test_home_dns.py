@@ -226,9 +226,10 @@ def test_dns_server_with_a_web_page_is_not_the_first_app_and_guard_notices_a_los
     assert client.failures_outside(announced_downtimes(case.json("history"))["adfree"]) == []
 
 
+@pytest.mark.begins_home
 @in_home("pool", pool_on_talos, "dns-server-with-two-services.yaml", "udp-without-data.yaml")
 def test_services_share_an_address_and_a_client_with_one_port_follows_as_a_vpn_does(case, stack, guest):
-    """It has to be the first test of its home, because it expects that nothing forwards UDP at its end."""
+    """At its end, no app of the home may forward UDP."""
     ports = {"filter": 53, "lobby": 7777}
     for app in ports:
         case.migrate(f"advance app {app} --to prepared -y")

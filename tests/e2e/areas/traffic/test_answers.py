@@ -71,9 +71,10 @@ def test_app_behind_a_login_moves_only_if_it_answers_alike(case, database):
     assert case.faults() == []
 
 
+@pytest.mark.begins_home
 @in_home("answers", "blog.yaml")
 def test_names_are_followed_through_a_move_and_a_rollback(case):
-    """It has to be the first test of its home, because the task looks at the names of all apps that have begun to move."""
+    """The task looks at the names of all apps that have begun to move."""
     k3s, talos = (cluster.machine.address for cluster in case.clusters)
     said = case.migrate("advance app blog --to protected -y")
     assert "names-lead-to-the-app" in said

@@ -54,7 +54,7 @@ from tests.servers.conformance.kubelet import AdminClient, Kubelet
 LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source", "safety-backup", "blocklist", "restore-point", "add-stand-ins"})
 LEFT_OUT |= {"keep-connections"}  # it changes nothing on a cluster without Cilium
 LEFT_OUT |= {"placeholder", "end-placeholder"}  # they are for real kubelets, and the second takes the first back
-LEFT_OUT |= {"local-images", "own-images"}  # the same holds for these, which tests/e2e/areas/workloads/test_registry.py runs
+LEFT_OUT |= {"local-images", "own-images"}  # the same holds for these, which tests/e2e/areas/arrival/test_registry.py runs
 #: Objects that follow from others, and objects that a controller creates in each namespace.
 DERIVED = frozenset({"Event", "Pod", "ReplicaSet", "Lease", "EndpointSlice", "Endpoints"})
 DEFAULT_OBJECTS = frozenset({("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")})

@@ -2,9 +2,9 @@
 
 import pytest
 
+from tests.e2e.areas.arrival.test_registry import build_after_a_restart, builds_of_notes
 from tests.e2e.areas.gitops.parts import InGit, platform
 from tests.e2e.areas.rollbacks.test_vaultwarden import snapshots
-from tests.e2e.areas.workloads.test_registry import build_after_a_restart, builds_of_notes
 from tests.e2e.case import CASES
 from tests.e2e.shared_home import in_home
 from tests.e2e.site import volsync

@@ -1,6 +1,5 @@
 """Workloads that have no replicas to scale: DaemonSets, and those that are switched off."""
 
-from tests.e2e.shared_home import in_home
 from tests.e2e.site.waiting import wait_for
 
 DAEMON_SET = "/apis/apps/v1/namespaces/beacon/daemonsets/beacon"
@@ -12,8 +11,9 @@ def pods(cluster):
     return [pod["metadata"]["labels"]["app"] for pod in listed]
 
 
-@in_home("ordinary", "beacon.yaml")
 def test_daemon_set_moves_and_returns_beside_a_workload_that_is_off(case):
+    case.deploy("beacon.yaml")
+    case.init_as_written()
     source, target = case.source, case.target
     before = source.get(DAEMON_SET)["spec"]
 

@@ -63,7 +63,6 @@ def forward(draft: Draft, *, is_kept: bool = False) -> list[Item]:
         CutOff(trial, "NetworkPolicy", "pm-cut-off", isolation, side=side),
         *(_copy_volumes(draft) if side == "target" else ()),
         *(StartTrialPod(trial, "Pod", pod.name, pod.labels, pod.spec, isolation, names | _own_name(pod), side=side) for pod in draft.pods),
-        *(_dismiss_copies(draft) if side == "target" else ()),
         JudgeTrial(
             trial,
             "Pod",
@@ -91,12 +90,9 @@ def _start_copies(draft: Draft) -> Iterator[Item]:
 
 
 def _copy_volumes(draft: Draft) -> Iterator[Item]:
+    """A receiver writes only in a pass, so the app does not wait for its end."""
     yield from _for_each_copy(CopyForTrial, FIRST, draft)
     yield from _for_each_copy(CopyForTrial, TIMED, draft)
-
-
-def _dismiss_copies(draft: Draft) -> Iterator[Item]:
-    """A receiver writes only in a pass, so the app does not wait for its end."""
     for copy in draft.copies:
         yield DismissCopy(copy.volume.namespace, copy.volume.claim, "source", FIRST, qualified=True, trial=draft.namespace)
 

@@ -260,7 +260,7 @@ def prepare_fence(side: Side, inventory: AppInventory, *, closed: bool) -> list[
 
 
 def prepare_closed_fence(inventory: AppInventory, meanwhile: Sequence[Item]) -> list[Item]:
-    """Creates the fence of Talos. `meanwhile` runs while the API server loads a new policy, which takes up to a second."""
+    """Creates the fence of Talos. `meanwhile` comes before its labels, which gives the API server the second that it needs to load a policy."""
     steps = prepare_fence("target", inventory, closed=True)
     labels = [step for step in steps if isinstance(step, LabelFence)]
     return [*(step for step in steps if step not in labels), *meanwhile, *labels]

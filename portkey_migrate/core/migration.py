@@ -81,7 +81,7 @@ class Migration(ABC):
         return None
 
     def end_of_row(self, name: str) -> datetime | None:
-        """When a row was completed in the downtime of this move or rollback. None: that downtime has not completed it."""
+        """When the row `name` last ended. None: it has not ended since the downtime of this move or rollback began."""
         return None
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:

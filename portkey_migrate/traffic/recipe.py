@@ -137,7 +137,8 @@ class Traffic:
         """When nobody uses the relays any more that have left the Services on `side`, where the app runs."""
         relays = self.inventory.relays
         settle = self._settle(side, self._holding)
-        last_switch = next((item.name for item in reversed(self.after_start(side))), "")
+        switches = self.after_start(side)
+        last_switch = switches[-1].name if switches else ""
         items: list[Item] = [CountConnections("source", relay, settle, "end-lead-back", side, last_switch) for relay in relays[:1]]
         items += [EndLeadBack(OTHER_SIDE[side], relay) for relay in relays]
         if relays and self.inventory.hosts:  # the way back has hidden an ingress controller that still sends users to the relay

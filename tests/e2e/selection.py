@@ -65,7 +65,8 @@ def ordered(items):
     """
 
     def place(item):
-        in_home = bool(item.get_closest_marker("ends_home")) - bool(item.get_closest_marker("begins_home"))
-        return "clusters" in item.fixturenames, home_of(item) or (), in_home
+        is_first = bool(item.get_closest_marker("begins_home"))
+        is_last = bool(item.get_closest_marker("ends_home"))
+        return "clusters" in item.fixturenames, home_of(item) or (), not is_first, is_last
 
     return sorted(items, key=place)

@@ -35,7 +35,7 @@ FINDINGS: dict[str, Row] = {
     "waiting": Risk(0, "Pods that fit on no other node in a drain", "app, or else namespace"),
     "restart": Risk(0, "an app that a drain restarts outside its `window`", "app"),
     "order": Risk(0, "a point of a phase at which the calculation of the order stops", "app or node"),
-    "volsync-backup": Risk(0, "an overdue backup of VolSync; the move still makes its own before the downtime", "claim"),
+    "volsync-backup": Risk(0, "an overdue backup of VolSync; the move still needs a new one before the downtime", "claim"),
     "lint": Risk(0, "a warning of `migrate lint`, which fails only `--strict`", "rule"),
     "udp-clients": Loss(1, "UDP or SCTP at an address of K3s that can neither move nor be forwarded", "port or route"),
     "udp-calls": Loss(1, "UDP between two apps while they run on different clusters", "caller and Service"),

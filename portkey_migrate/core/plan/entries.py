@@ -155,7 +155,7 @@ Paths = Annotated[Any, BeforeValidator(_paths, json_schema_input_type=Path | dic
 class Entry(BaseModel):
     """The base class: keys in kebab-case, no unknown keys, no conversion between types (`outage: 3` is neither a text nor a duration)."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True, strict=True, alias_generator=_kebab, defer_build=True)
+    model_config = ConfigDict(extra="forbid", frozen=True, strict=True, alias_generator=_kebab)
 
     @classmethod
     def keys(cls) -> dict[str, Any]:

@@ -368,7 +368,7 @@ class Copies(HelperPods):
             self._start_writer(copy, move, sent, token)
             self._open_node_port(copy.service, copy.helper, move, part(token, "service"))
             self._start_program(copy, copy.sender, move, copy_pods.sender(copy.helper, copy.claim, sent, copy.sender, ""), token)
-            if copy.return_service is not None:  # a new node port takes a second to work, for which the pass `again` would wait
+            if copy.return_service is not None:  # now, because a new node port needs a second, which would delay the pass `again`
                 self._open_node_port(copy.return_service, copy.helper, move, part(token, "return-service"))
 
     def _address_of_receiver(self, copy: Pass, move: str, token: str) -> str:

@@ -29,13 +29,13 @@ from portkey_migrate.moves.trial.volumes import CopyForTrial
 _CURRENT_FOR = timedelta(hours=1)
 
 
-def try_before_downtime(run: TrialRun, app: App, checked: Context | None = None) -> None:
-    """Raises `Blocked` if the trial has failed and the plan does not accept that. `checked`: as in `TrialRun.run`."""
+def try_before_downtime(run: TrialRun, app: App, context_of_checks: Context) -> None:
+    """Raises `Blocked` if the trial has failed and the plan does not accept that."""
     journal = run.subjects.journal
     trial = journal.latest_trials().get(run.app)
     logs: Sequence[LogExcerpt] = ()
     if trial is None or not _is_current(run, trial) or _unaccepted_failure(run, app, trial):
-        ended = run.run(_copy_limit(run, trial), checked=checked)
+        ended = run.run(_copy_limit(run, trial), context_of_checks=context_of_checks)
         logs = ended.logs if isinstance(ended, Judged) else ()
         trial = journal.latest_trials()[run.app]
     if failure := _unaccepted_failure(run, app, trial):

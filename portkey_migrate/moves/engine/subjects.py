@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache
-from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from portkey_migrate.apps.assignment.reading import unassigned_objects
@@ -349,10 +348,11 @@ class _MigrationOfSubject(_RecordedMigration):
         journal = self._subjects.journal
         if (began := self.start_of_downtime()) is None:
             return None
-        moves = (move for move in journal.transitions(self._subject.id) if move.ended is None or move.ended >= began)
-        rows = chain.from_iterable(journal.rows(move.id) for move in moves)
-        ends = (row.done_at for row in rows if row.name.partition("#")[0] == name)
-        return max((end for end in ends if end is not None and end >= began), default=None)
+        ends = []
+        for move in journal.transitions(self._subject.id):
+            if move.ended is None or move.ended >= began:
+                ends += [row.done_at for row in journal.rows(move.id) if row.done_at and row.name.partition("#")[0] == name]
+        return max((end for end in ends if end >= began), default=None)
 
     def other_users(self, ref: Ref, step: str = "") -> Sequence[str]:
         return self._subjects.shared_steps.other_users(self._subject.id, ref, step)

@@ -67,28 +67,28 @@ class TrialRun:
             return False
         return True
 
-    def run(self, limit: int, *, keep: bool = False, checked: Context | None = None) -> Judged | Refused:
+    def run(self, limit: int, *, keep: bool = False, context_of_checks: Context | None = None) -> Judged | Refused:
         """Returns the refusal if the trial cannot run, which says nothing about the app.
 
-        `limit`: the bytes up to which a volume is copied. `checked`: a context in which the app's checks have just read the clusters.
+        `limit`: the bytes up to which a volume is copied. `context_of_checks` is reused, so that the clusters are not read again.
         """
         if self.subjects.plan.entry(self.task) is not None:
             raise Usage(f"a trial needs the name of {self.task}", why="give that task of the plan another name", hint="migrate lint")
         again = Hint(f"migrate {'try' if self.is_requested else 'advance'} {arguments(self.app)}", "begins again")
         try:
-            return self._run(limit, checked, keep=keep)
+            return self._run(limit, context_of_checks, keep=keep)
         except (Interrupted, Unreachable) as stopped:
             stopped.safe = "K3s serves the app as before. The next command removes what is left of the trial."
             stopped.hint = (again, Hint(f"migrate rollback {arguments(self.app)}", "only removes the trial"))
             raise
 
-    def _run(self, limit: int, checked: Context | None, *, keep: bool) -> Judged | Refused:
+    def _run(self, limit: int, context_of_checks: Context | None, *, keep: bool) -> Judged | Refused:
         if self.subjects.journal.transitions(self.task):
-            checked = None  # it may have seen objects of the earlier trial
+            context_of_checks = None  # it may have seen objects of the earlier trial
         self.remove(self.app)
         self.subjects.journal.add_subject(Subject("task", self.task.partition("/")[2], "todo", 0, TRIAL, position=-1))
         try:
-            draft = read_draft(self._context_for_a_trial(checked), namespace_of(self.app), limit)
+            draft = read_draft(self._context_for_a_trial(context_of_checks), namespace_of(self.app), limit)
         except Blocked as error:
             return self._record_refusal(error, error.safe)
         task = self.subjects.find(self.task)
@@ -109,9 +109,9 @@ class TrialRun:
             self.remove(self.app)
         return Judged(result, draft, logs)
 
-    def _context_for_a_trial(self, checked: Context | None = None) -> Context:
+    def _context_for_a_trial(self, context_of_checks: Context | None = None) -> Context:
         """The context of the app. Only `migrate try` takes the time to probe a network plugin that `migrate` does not know."""
-        context = checked or self.subjects.context(self.subjects.find(self.app))
+        context = context_of_checks or self.subjects.context(self.subjects.find(self.app))
         if not self.is_requested and self.side == "source" and not enforcement_on_k3s(context).program:
             raise Blocked("K3s does not enforce NetworkPolicies, which cut a trial off")
         if not self.is_requested and self.side == "target" and policy_enforcer(context, "target") == "":

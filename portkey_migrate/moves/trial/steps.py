@@ -51,7 +51,10 @@ def _pause(context: Context, wait: str) -> Mapping[str, Any]:
 
 
 def _may_end_later(context: Context, side: Side) -> bool:
-    """The objects of K3s can be exported next, and a trial without a verdict can have filled the disk that the move needs."""
+    """Whether a move may go on while an object of its trial is still being deleted: only on Talos, and after a verdict.
+
+    On K3s, an export could include the object. A trial without a verdict can have filled the disk that the move needs.
+    """
     return side == "target" and JUDGING_STEP in context.results
 
 
@@ -168,7 +171,7 @@ class CopyIntoTrial(TrialStep):
 
 
 class RemoveFromTrial(TrialStep):
-    """Deletes an object. It waits until the containers of a Pod have ended, because they would not be cut off without the policy."""
+    """Deletes an object. For a Pod, it waits until the containers have ended: once the policy is deleted, nothing isolates them."""
 
     kind = "trial-removal"
     timeout = 5 * PATIENCE
@@ -187,7 +190,8 @@ class RemoveFromTrial(TrialStep):
         seen = context.get(change.ref)
         if seen.object is None:
             return ok("deleted")
-        if seen.deleting and _may_end_later(context, self.side) and (self.object_kind != "Pod" or is_finished(seen.object)):
+        may_run = self.object_kind == "Pod" and not is_finished(seen.object)
+        if seen.deleting and not may_run and _may_end_later(context, self.side):
             return ok("it is being deleted")
         waiting = not_yet(f"{self.object_kind} {self.object} has not ended", Ref(self.side, self.object_kind, self.trial, ""))
         if self.object_kind == "Pod":

@@ -66,7 +66,7 @@ class _Forward(Model):
 
     @computed_once
     def _checks(self) -> tuple[dict[str, CheckDefinition], datetime]:
-        """By id, and one time for all. They share the results of LIST calls with each other, and with the discovery just before them."""
+        """The checks by id, and the timestamp that they share. They reuse the LIST results of each other and of the discovery before them."""
         return {check.id: check for check in self.applicable_checks()}, self.context.now()
 
     def run_check(self, id_: str) -> None:

@@ -26,42 +26,47 @@ _AGENT = "cilium-agent"
 _READ_TABLE = ("cilium-dbg", "bpf", "lb", "list", "-o", "json")
 _PATIENCE = 10.0  # seconds, for one agent
 _NEXT_LOOK = 0.5
-_TO_READ = 0.5  # seconds before the end of a pause at which the tables are read, which takes about as long
+_SECONDS_TO_READ = 0.5  # about what reading the tables takes. They are read this long before a pause ends
 Table = Mapping[str, set[str]]  # by the address of a Service: those to which a node leads it
 
 
 def once_cilium_follows(pause: CheckResult, side: Side, step: str, context: Context) -> CheckResult:
-    """The result of the `pause` of a step, or `not-yet` while a node lags. It never fails: a rollback has to end."""
+    """The result of the `pause` after a switch, or `not-yet` while a node lags. It never fails: a rollback has to end."""
     name = f"Cilium follows {step} {context.key}"
-    if name not in context.observations:
-        try:
-            agents = _agents(side, context) if context.inventory is not None else ()  # early, so that a cluster without Cilium loses no time
-            if not agents:
-                return pause
-            if (left := pause.values.get(RETRY_AFTER, 0.0)) > _TO_READ:
-                return _repeated_after(pause, left - _TO_READ)
-            prolonged = context.seconds_since(f"wait until {name}") if pause.passes else 0.0
-            seen = _compare_tables(side, agents, context, is_last=prolonged >= LONGEST_LAG)
-        except Unreachable:
+    if name in context.observations:
+        return _with_comparison(pause, context.observations[name])
+    left = pause.values.get(RETRY_AFTER, 0.0)
+    try:
+        agents = _agents(side, context) if context.inventory is not None else ()  # early, so that a cluster without Cilium loses no time
+        if not agents:
             return pause
-        if not seen.passes:
-            return seen
-        context.observations[name] = seen
-        pause = pause if pause.passes else _repeated_after(pause, 0.0)  # reading has taken a part of it
-    seen = context.observations[name]
-    return pause.changed(verdict=seen.verdict, message=seen.message) if pause.passes else pause
+        if left > _SECONDS_TO_READ:
+            return _with_retry_after(pause, left - _SECONDS_TO_READ)
+        seconds_past_pause = context.seconds_since(f"wait until {name}") if pause.passes else 0.0
+        comparison = _compare_tables(side, agents, context, gives_up=seconds_past_pause >= LONGEST_LAG)
+    except Unreachable:
+        return pause
+    if not comparison.passes:
+        return comparison
+    context.observations[name] = comparison
+    # Reading the tables has used up some of the pause, so the step looks at the clock again at once.
+    return _with_comparison(pause, comparison) if pause.passes else _with_retry_after(pause, 0.0)
 
 
-def _repeated_after(pause: CheckResult, seconds: float) -> CheckResult:
+def _with_comparison(pause: CheckResult, comparison: CheckResult) -> CheckResult:
+    return pause.changed(verdict=comparison.verdict, message=comparison.message) if pause.passes else pause
+
+
+def _with_retry_after(pause: CheckResult, seconds: float) -> CheckResult:
     return pause.changed(values={**pause.values, RETRY_AFTER: seconds})
 
 
-def _compare_tables(side: Side, agents: Sequence[Manifest], context: Context, *, is_last: bool) -> CheckResult:
+def _compare_tables(side: Side, agents: Sequence[Manifest], context: Context, *, gives_up: bool) -> CheckResult:
     tables = context.in_parallel([partial(_read_table, side, agent, context) for agent in agents])
     lag = next(_lags(side, agents, tables, inventory_of(context), context), "")
     if not lag:
         return ok("Cilium has followed" if all(tables) else "Cilium could not be asked whether it has followed")
-    if is_last:
+    if gives_up:
         return warn(f"{lag} after {LONGEST_LAG:.0f} s, so connections there can fail")
     return not_yet(lag, None, "Cilium to follow", **{RETRY_AFTER: _NEXT_LOOK})
 

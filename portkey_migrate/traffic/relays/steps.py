@@ -52,8 +52,9 @@ class OfRelay(Step):
 
     def _settled(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
         """The result of a switch on which the next step relies."""
-        pause = self._paused(seconds, change, context, result)
-        return once_cilium_follows(pause, self.side, self.name, context) if seconds else pause
+        if not seconds or not result.passes:  # before the switch, Cilium's table says nothing about it
+            return result
+        return once_cilium_follows(self._paused(seconds, change, context, result), self.side, self.name, context)
 
     def _paused(self, seconds: float, change: Change, context: Context, result: CheckResult) -> CheckResult:
         left = self._seconds_left(seconds, change, context) if result.passes else 0.0

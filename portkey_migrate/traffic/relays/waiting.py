@@ -49,7 +49,7 @@ class CountConnections(Settle):
     kind = "count-connections"
     name_format = "{kind}:{serves}/{relay.namespace}/{relay.name}"
     serves: Side  # where the app runs
-    since: str = ""  # the row that has taken the last relay out of the Services there. The pause counts from its end
+    since: str = ""  # the name of the step that has switched the last Service from a relay to the app. The pause counts from its end
 
     def seconds_to_verify(self, context: Context) -> float:
         return self.timeout + self.seconds + context.plan.connection_wait

@@ -10,6 +10,7 @@ from portkey_migrate.apps.objects.copying import GiveToHelm
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Member, Observation
+from portkey_migrate.core.model.inventory import BY_POLICY, BY_QUOTA
 from portkey_migrate.moves.recipes import stop_and_start
 from tests.support.inventories import make_image, make_inventory
 from tests.support.journals import EMPTY_PLAN
@@ -31,6 +32,14 @@ def context_of(source, target):
 
 def managed_by(*entries):
     return {"apiVersion": "apps/v1", "metadata": {"managedFields": list(entries)}}
+
+
+@pytest.mark.parametrize("fence", [BY_POLICY, BY_QUOTA])
+def test_fence_of_talos_is_closed_before_a_workload_arrives(fence):
+    inventory = make_inventory("shop", make_image("shop", "image"))
+    inventory = replace(inventory, objects=("Deployment/shop/shop",), own_name="shop", fences={"target": fence})
+    names = [item.name for item in stop_and_start.forward(App("shop", "handover", (), 60.0, 0.0), inventory)["prepared"]]
+    assert names.index("fence-on:target/shop") < names.index("object:target/Deployment/shop/shop")
 
 
 def test_cron_job_that_first_ran_after_the_preparation_gets_its_digest_before_the_question():

@@ -27,7 +27,7 @@ from portkey_migrate.moves.engine.sender import Sender
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.api import Kube
 from tests.long.mutation.lab_run import LabRun, RunResult
-from tests.long.mutation.mutation import DIFFERS, TWICE, Metric, Mutation, Removal, always_passing
+from tests.long.mutation.mutation import DIFFERS, DOWN, TWICE, Metric, Mutation, Removal, always_passing
 
 
 def unprotected_writes(result: RunResult) -> int:
@@ -164,7 +164,12 @@ MUTATIONS = [
         DIFFERS,
         guards=(Removal("the recorded change and undo can be overwritten", overwrite_recorded_change),),
     ),
-    Mutation("request sent before it is recorded", record_after_request, LabRun(rollback_at="routed", kill_point=f"after {SCALE}"), TWICE),
+    Mutation(
+        "request sent before it is recorded",
+        record_after_request,
+        LabRun(rollback_at="routed", kill_point=f"after {SCALE}", report_interval=0.5),  # the pause of 4.5 s before the stop is repeated
+        DOWN,
+    ),
     Mutation(
         "request repeated after a time-out",
         repeat_at_once,

@@ -19,6 +19,7 @@ from portkey_migrate.commands.rehearsal import processes, run
 from portkey_migrate.commands.rehearsal.run import RehearsalRequest, RunningRehearsal
 from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import copies
+from portkey_migrate.lab.controllers import attachments
 from portkey_migrate.lab.world import Simulation
 from tests.commands.inspection.conftest import home as home_of
 from tests.commands.inspection.test_written_plans import write
@@ -83,6 +84,7 @@ class LabRun:
     fault: tuple[str, str] | None = None  # a fault, and the first request of the subject's transitions that it hits
     in_doubt: bool = False  # kill `migrate` before it knows the result of that request
     next_command: str = ""  # the command after the kill: "" for the same one, or "rollback"
+    report_interval: float = attachments.INTERVAL  # of a kubelet's volumes. The wait for the next report can hide a shorter delay
     disturbance: Callable[[Simulation, str], None] = _no_disturbance  # changes the simulation for the app at the beginning; a module-level function
     run_commands: Callable[[RunningRehearsal], None] = field(default=run.run_commands)  # the commands to run
 
@@ -135,6 +137,7 @@ class LabRun:
 
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(run, "build_world", make_disturbed_world)
+            patch.setattr(attachments, "INTERVAL", self.report_interval)
             with run.start_rehearsal(request, home, folder / "state", folder) as rehearsal:
                 yield rehearsal
 

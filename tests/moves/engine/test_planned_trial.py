@@ -112,6 +112,27 @@ def test_same_command_tries_again(harness, ends, first):
     assert harness.run(MOVE).state == "protected"
 
 
+def test_only_the_first_trial_reuses_what_the_checks_have_read(harness, ends, monkeypatch):
+    """The checks before a later one can have seen objects of the trial that it removes."""
+    of_checks, of_drafts = [], []
+    try_before_downtime = transitions.try_before_downtime
+
+    def try_app(run, app, context):
+        of_checks.append(context)
+        try_before_downtime(run, app, context)
+
+    def read_draft(context, *_):
+        of_drafts.append(context)
+        return SimpleNamespace()
+
+    monkeypatch.setattr(transitions, "try_before_downtime", try_app)
+    monkeypatch.setattr(trial_run, "read_draft", read_draft)
+    ends += ["failed", "passed"]
+    harness.run(MOVE)
+    harness.run(MOVE)
+    assert [checks is draft for checks, draft in zip(of_checks, of_drafts, strict=True)] == [True, False]
+
+
 def test_result_counts_for_an_hour(harness, ends):
     ends.append("passed")
     decline_the_move(harness)

@@ -165,6 +165,12 @@ def test_app_runs_only_while_the_policy_exists_and_each_step_can_be_stored():
     assert [stored_items.from_data(json.loads(json.dumps(stored_items.to_data(item)))) for item in items] == items
 
 
+def test_receivers_are_dismissed_before_the_app_starts():
+    draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[service("wiki", "wiki"), *claim("wiki", "data")], volumes=(DATA,))
+    kinds = [item.kind for item in recipe.forward(draft)]
+    assert kinds.index("dismiss-copy") < kinds.index("trial-pod")
+
+
 def test_throwaway_copy_shares_no_helper_and_no_claim_with_the_real_one():
     real, throwaway = Pass("wiki", "data", "source", FIRST), Pass("wiki", "data", "source", FIRST, TRIAL)
     assert Pass.of(throwaway.ref) == throwaway

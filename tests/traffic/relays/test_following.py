@@ -11,7 +11,7 @@ import pytest
 from portkey_migrate.core.cluster.names import ENTRANCE_LABEL
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import Change
-from portkey_migrate.core.model.results import ok
+from portkey_migrate.core.model.results import not_yet, ok
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.journal import waits
 from portkey_migrate.moves.engine.waiting import repeat_until_final
@@ -167,9 +167,22 @@ def test_an_app_stops_when_cilium_no_longer_leads_to_it(context, lag, seconds, w
 
 
 def test_reading_the_table_of_cilium_does_not_prolong_a_pause(context):
-    add_cilium(context, lambda *_: context.clock.sleep(0.25) or table("10.42.0.2"))
+    def answer_slowly(*_):
+        context.clock.sleep(0.25)
+        return table("10.42.0.2")
+
+    add_cilium(context, answer_slowly)
     assert result_of(Settle("target", context.inventory.relays[0], PAUSE, "stop"), context).message == "Cilium has followed"
     assert context.clock.at == pytest.approx(PAUSE)
+
+
+def test_table_of_cilium_is_not_read_before_the_switch_has_happened(context):
+    agent = Mock(return_value=table("10.42.0.2"))
+    add_cilium(context, agent)
+    unseen = not_yet("the EndpointSlice still exists")
+    step = Settle("target", context.inventory.relays[0], PAUSE, "stop")
+    assert step._settled(PAUSE, Change(step.ref(context), {}, None), context, unseen) == unseen
+    agent.assert_not_called()
 
 
 def test_one_lost_reply_does_not_end_the_search_for_cilium(context, monkeypatch):

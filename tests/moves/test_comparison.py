@@ -51,7 +51,7 @@ class Cluster:
             raise Unreachable("no answer", status=self.errors[kind])
         return [found for found in self.objects.values() if found["kind"] == kind], ""
 
-    def all_objects(self):
+    def all_objects(self, in_parallel):
         return all_objects(deepcopy([*self.objects.values()]))
 
     def can_i(self, **_):

@@ -17,7 +17,7 @@ from portkey_migrate.core.cluster.workloads import WORKLOADS, owner_of
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.systems.kube.listings import INCOMPLETE
+from portkey_migrate.systems.kube.listings import INCOMPLETE, InParallel, one_by_one
 from portkey_migrate.systems.kube.mentions import MENTIONS
 
 if TYPE_CHECKING:
@@ -64,12 +64,12 @@ class ClusterObjects(Mapping[ObjectKey, Object]):
 
 def read_cluster(context: Context, side: str) -> ClusterObjects:
     """All objects of a cluster. They are read once for all contexts that share their reads, and again after `refresh`."""
-    return context.remembered(OBJECTS_OF.format(side), lambda: read_objects(cast("Kube", context.systems[side])))
+    return context.remembered(OBJECTS_OF.format(side), lambda: read_objects(cast("Kube", context.systems[side]), context.in_parallel))
 
 
-def read_objects(cluster: Kube) -> ClusterObjects:
+def read_objects(cluster: Kube, in_parallel: InParallel = one_by_one) -> ClusterObjects:
     """All objects of a cluster as they are now, with one paged LIST for each kind."""
-    answer = cluster.all_objects()
+    answer = cluster.all_objects(in_parallel)
     return ClusterObjects(answer["objects"], answer["kinds"], answer["unread"])
 
 

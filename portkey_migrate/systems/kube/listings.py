@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any
 
@@ -30,6 +31,7 @@ INCOMPLETE = LEFT_OUT | ONLY_METADATA
 DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _PAGE_SIZE = "500"
+_CONNECTIONS = 3  # for the lists of all kinds. Each holds a page in the memory of the API server, which can be a small board
 
 
 @dataclass
@@ -41,8 +43,21 @@ class Listing:
     unread: dict[str, str] = field(default_factory=dict)  # kind, or `*.GROUP` → why it was not listed
 
 
+#: Runs jobs and returns their results in order, like `Context.in_parallel`.
+InParallel = Callable[[Sequence[Callable[[], Listing]]], Sequence[Listing]]
+
+
+def one_by_one(jobs: Sequence[Callable[[], Listing]]) -> Sequence[Listing]:
+    return [job() for job in jobs]
+
+
 def list_everything(
-    kube: Reader, *, without: Collection[str], only_metadata: Collection[str] = (), keep: Callable[[Kind, Manifest], Manifest]
+    kube: Reader,
+    *,
+    without: Collection[str],
+    only_metadata: Collection[str] = (),
+    keep: Callable[[Kind, Manifest], Manifest],
+    in_parallel: InParallel = one_by_one,
 ) -> Listing:
     """`keep` returns what is kept of an object. It is called page by page, so that the rest does not add up in memory."""
     served = kube.catalog.all()
@@ -50,16 +65,24 @@ def list_everything(
     for group, service in served.silent.items():
         if not group.endswith("metrics.k8s.io"):  # these APIs store nothing
             listing.unread[f"*.{group}"] = f"the API service {service} does not answer"
-    for name, kind in served.kinds.items():
-        if not kind.is_stored or name in without:
-            continue
-        try:
-            items = _pages(kube, kube.catalog.remembered(name), METADATA if name in only_metadata else "application/json")
-            listing.objects[name] = [keep(kube.catalog.remembered(name), item) for item in items]
-        except Unreachable as error:
-            if not error.status:
-                kube.get("/version", "its version")  # raises if the whole cluster is silent, and not only a webhook of this kind
-            listing.unread[name] = "forbidden" if error.status == HTTPStatus.FORBIDDEN else error.why
+    names = [name for name, kind in served.kinds.items() if kind.is_stored and name not in without]
+    size = len(names) // _CONNECTIONS + 1
+
+    def list_kinds(first: int) -> Listing:
+        part = Listing(served.kinds)
+        for name in names[first : first + size]:
+            kind = kube.catalog.remembered(name)
+            try:
+                part.objects[name] = [keep(kind, item) for item in _pages(kube, kind, METADATA if name in only_metadata else "application/json")]
+            except Unreachable as error:
+                if not error.status:
+                    kube.get("/version", "its version")  # raises if the whole cluster is silent, and not only a webhook of this kind
+                part.unread[name] = "forbidden" if error.status == HTTPStatus.FORBIDDEN else error.why
+        return part
+
+    for part in in_parallel([partial(list_kinds, first) for first in range(0, len(names), size)]):
+        listing.objects |= part.objects
+        listing.unread |= part.unread
     return listing
 
 

@@ -14,7 +14,18 @@ from portkey_migrate.core.ports import Authorization
 from portkey_migrate.systems.kube import kubectl_commands
 from portkey_migrate.systems.kube.catalog import Kind, silent_service, url
 from portkey_migrate.systems.kube.http_client import RequestFailed
-from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS, LEFT_OUT, METADATA, ONLY_METADATA, Manifest, add_mentions, list_everything, reduced
+from portkey_migrate.systems.kube.listings import (
+    DEPENDENT_KINDS,
+    LEFT_OUT,
+    METADATA,
+    ONLY_METADATA,
+    InParallel,
+    Manifest,
+    add_mentions,
+    list_everything,
+    one_by_one,
+    reduced,
+)
 from portkey_migrate.systems.kube.reader import Reader
 
 #: A Pod that every Pod security level allows, so that only a fence can refuse it.
@@ -212,9 +223,9 @@ class KubeQuestions(Reader):
         """How a kubectl command for this cluster begins. Steps and checks use `clients.KUBECTL`."""
         return self.context.kubectl
 
-    def all_objects(self) -> AllObjects:
+    def all_objects(self, in_parallel: InParallel = one_by_one) -> AllObjects:
         """The objects of the whole cluster. Secrets have only their metadata, and on K3s what their values mention."""
-        listing = list_everything(self, without=LEFT_OUT, only_metadata=ONLY_METADATA, keep=reduced)
+        listing = list_everything(self, without=LEFT_OUT, only_metadata=ONLY_METADATA, keep=reduced, in_parallel=in_parallel)
         if self.side == "source":
             add_mentions(self, listing)
         return {

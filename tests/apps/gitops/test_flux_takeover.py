@@ -36,7 +36,7 @@ def system_with(objects):
     return SimpleNamespace(
         read=lambda ref: Observation(objects.get((ref.kind, ref.namespace, ref.name))),
         list=lambda kind, _namespace: ([found for key, found in objects.items() if key.kind == kind], ""),
-        all_objects=lambda: {"objects": objects.values(), "kinds": {}, "unread": {}},
+        all_objects=lambda _: {"objects": objects.values(), "kinds": {}, "unread": {}},
         digest=lambda *place: resource_digest(b"key", objects[place[:3]], ()),
         refusal_of=lambda *_: "",
         kubectl=lambda: ("kubectl", "--context", "home"),

@@ -35,7 +35,7 @@ class Cluster:
             "default": named("ServiceAccount", "default"),
         }
 
-    def all_objects(self):
+    def all_objects(self, in_parallel):
         return all_objects(deepcopy(list(self.objects.values())))
 
     def read(self, ref):

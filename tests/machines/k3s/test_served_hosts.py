@@ -33,8 +33,8 @@ NAS = [service("storage", "ui", selector=None), endpoints()]
 
 def check(on_k3s, on_talos=(), leave_behind=None, unread=None):
     home = Home()
-    home.source.all_objects = lambda: all_objects(on_k3s, unread)
-    home.target.all_objects = lambda: all_objects(on_talos)
+    home.source.all_objects = lambda _: all_objects(on_k3s, unread)
+    home.target.all_objects = lambda _: all_objects(on_talos)
     home.source.put(*on_k3s)
     context = home.context()
     context.plan = plan({}, leave_behind=leave_behind)

@@ -116,3 +116,19 @@ def test_cluster_that_stops_answering_is_not_read_as_empty(api):
     api.on("GET", "/api/v1/.*|/version", reply(503, "down"))
     with pytest.raises(Unreachable, match="does not answer"):
         read_objects(api.kube())
+
+
+def test_kinds_that_are_listed_side_by_side_keep_their_order_whichever_list_ends_first(api):
+    api.on("GET", "/api", discovery_reply(CORE))
+    api.on("GET", "/apis", discovery_reply(MICE))
+    api.on("GET", "/api/v1/secrets", reply(200, {"items": [{"metadata": {"name": "a", "namespace": "house"}}]}))
+    api.on("GET", "/api/v1/nodes", error_reply(403, "Forbidden", "no"))
+    api.on("GET", "/apis/example.org/v2/mice", reply(200, {"items": [JERRY]}))
+
+    def last_one_first(jobs):
+        return [job() for job in reversed(jobs)][::-1]
+
+    objects = read_objects(api.kube(), last_one_first)
+    assert paths(api)[2] == "/apis/example.org/v2/mice"
+    assert [*map(str, objects)] == ["Secret/house/a", "Mouse.example.org/house/jerry"]
+    assert objects.unread == {"Node": "forbidden"}

@@ -13,7 +13,7 @@ from tests.conftest import command_to_repeat
 from tests.e2e import durations, selection
 
 FILES = sorted(durations.AREAS.glob("*/test_*.py"))
-ROUTES = durations.AREAS / "traffic/test_routes.py"
+ROUTES = durations.AREAS / "routes/test_routes.py"
 
 
 class Item(NamedTuple):
@@ -105,5 +105,5 @@ def test_record_keeps_the_other_tests_and_forgets_those_that_are_gone(tmp_path):
 
 
 def test_failed_test_on_clusters_is_repeated_in_a_private_network():
-    nodeid = "tests/e2e/areas/traffic/test_routes.py::test_route[the owner's name]"
+    nodeid = "tests/e2e/areas/routes/test_routes.py::test_route[the owner's name]"
     assert shlex.split(command_to_repeat(nodeid, 7))[-3:] == ["tests/e2e/run", nodeid, "-s"]

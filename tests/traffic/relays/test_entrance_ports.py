@@ -1,4 +1,4 @@
-"""The two node ports of an entrance. `tests/e2e/areas/traffic/test_detour.py` shows on Cilium why they must not lead to one port."""
+"""The two node ports of an entrance. `tests/e2e/areas/routes/test_detour.py` shows on Cilium why they must not lead to one port."""
 
 from types import SimpleNamespace
 

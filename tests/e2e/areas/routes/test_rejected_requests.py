@@ -40,7 +40,7 @@ def checks_that_were_rejected(case):
 
 def test_app_moves_and_returns_although_its_policy_rejects_the_api_server(blog_beside_an_agent):
     case = blog_beside_an_agent
-    case.init()
+    case.init_as_written()
     case.migrate("advance app blog --to protected -y")
     assert case.served_by(BLOG) == "cellar"
     case.migrate("rollback app blog --to planned -y")

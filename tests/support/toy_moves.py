@@ -94,7 +94,7 @@ class Harness:
 
     def ports(self) -> Ports:
         unused: Any = None
-        return Ports(self.clock, unused, type("T", (), {"fetch": None})(), unused, Ids(), ConfirmingOperator(), tasks=RealTasks())
+        return Ports(self.clock, RealTasks(), type("T", (), {"fetch": None})(), unused, Ids(), ConfirmingOperator())
 
     def values(self) -> dict[str, Any]:
         return {ref.name: object_.get("value") for ref, (object_, _, _) in sorted(self.toy.objects.items())}

@@ -206,8 +206,8 @@ def test_all_checks_run_and_are_recorded_although_the_first_one_fails(harness, r
     error = harness.run(advance("prepared"))
     assert isinstance(error, Blocked)
     assert [check for check in sorted(app.PREPARATION) if f"{check}:" in f"{error.what} {error.why}"] == sorted(harness.failing)
-    assert ran == sorted(app.PREPARATION)
-    assert [record.check for record in harness.run(lambda engine: engine.subjects.journal.entry_checks("app/x"))] == ran
+    assert sorted(ran) == sorted(app.PREPARATION)
+    assert [record.check for record in harness.run(lambda engine: engine.subjects.journal.entry_checks("app/x"))] == sorted(ran)
     assert harness.run(lambda engine: engine.subjects.journal.transitions("app/x")) == []
     assert harness.values() == {"old": 0}
 

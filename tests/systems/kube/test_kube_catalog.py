@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import base64
+from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.apps.assignment.objects import read_objects
+from portkey_migrate.apps.assignment.objects import read_cluster, read_objects
 from portkey_migrate.core.errors import NotServed, Unreachable
 from portkey_migrate.core.model import Ref
 from portkey_migrate.core.model.changes import ObjectKey
@@ -128,7 +129,8 @@ def test_kinds_that_are_listed_side_by_side_keep_their_order_whichever_list_ends
     def last_one_first(jobs):
         return [job() for job in reversed(jobs)][::-1]
 
-    objects = read_objects(api.kube(), last_one_first)
+    context = SimpleNamespace(systems={"source": api.kube()}, in_parallel=last_one_first, remembered=lambda _, compute: compute())
+    objects = read_cluster(context, "source")
     assert paths(api)[2] == "/apis/example.org/v2/mice"
     assert [*map(str, objects)] == ["Secret/house/a", "Mouse.example.org/house/jerry"]
     assert objects.unread == {"Node": "forbidden"}

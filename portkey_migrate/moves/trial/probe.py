@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from itertools import chain, repeat
+from itertools import chain, product, repeat
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +29,12 @@ _SYN_SENT = "02"  # the state of a TCP connection whose peer has not answered
 _MOST_CALLS = 200  # an app can scan a whole network
 _ATTEMPTS = ("Tcp:ActiveOpens", "Udp:OutDatagrams", "Udp6OutDatagrams", "Icmp:OutEchos")  # counters of the kernel
 _TIMEOUT = 5.0  # seconds for an answer of the app
+_ONE_LOST_PACKET = 1.5  # seconds for a connection, because the kernel repeats its first packet after one
+#: A proof does not wait for that. It opens one connection to each address after each of these seconds.
+_DELAYS = (0.0, 0.1, 0.2)
+#: Each of them gets these seconds, and so many times the time that a connection to DNS has taken.
+_LEAST_PATIENCE = 0.4
+_SLOWER_THAN_DNS = 10
 
 
 def _say(**fields: object) -> None:
@@ -41,21 +47,32 @@ def _pauses() -> Iterator[float]:
     return chain(repeat(0.2, 50), repeat(1.0))
 
 
-def connects(address: str) -> bool:
-    """`address`: HOST:PORT. The time allows for one lost packet."""
+def connects(address: str, seconds: float = _ONE_LOST_PACKET) -> bool:
+    """`address`: HOST:PORT."""
     host, _, port = address.rpartition(":")
-    with suppress(OSError), socket.create_connection((host, int(port)), timeout=1.5):
+    with suppress(OSError), socket.create_connection((host, int(port)), timeout=seconds):
         return True
     return False
 
 
 def is_cut_off(outside: list[str], dns: str) -> bool:
     """Without DNS nothing is proved, because the network of the Pod may only be late."""
+    began = time.monotonic()
     has_dns = connects(dns)
-    with ThreadPoolExecutor() as threads:
-        reached = [address for address, is_open in zip(outside, threads.map(connects, outside), strict=True) if is_open]
+    reached = _reached(outside, min(_LEAST_PATIENCE + _SLOWER_THAN_DNS * (time.monotonic() - began), _ONE_LOST_PACKET))
     _say(reached=reached, dns=has_dns)
     return has_dns and not reached
+
+
+def _reached(addresses: list[str], seconds: float) -> list[str]:
+    def try_after(delay: float, address: str) -> str:
+        time.sleep(delay)
+        return address if connects(address, seconds) else ""
+
+    tries = [*product(_DELAYS, addresses)]
+    with ThreadPoolExecutor(max(len(tries), 1)) as threads:
+        answered = {*threads.map(lambda one: try_after(*one), tries)}
+    return [address for address in addresses if address in answered]
 
 
 def unanswered_calls() -> Iterator[str]:

@@ -5,13 +5,14 @@ import socket
 import subprocess
 import sys
 from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
 
 from portkey_migrate.moves.trial import probe
 from portkey_migrate.moves.trial.pods import probe_container
 
-pytestmark = pytest.mark.world("network")
+pytestmark = pytest.mark.world("network", "sleep")
 
 
 def address_of(server):
@@ -32,6 +33,19 @@ def test_pod_is_cut_off_only_if_it_reaches_dns_and_nothing_else():
         assert probe.is_cut_off([closed], dns=reached)
         assert not probe.is_cut_off([closed, reached], dns=reached)
         assert not probe.is_cut_off([closed], dns=closed)
+
+
+def test_two_lost_packets_do_not_count_as_a_proof(monkeypatch):
+    answers = [True, False, False, True]  # the first one is that of DNS
+    monkeypatch.setattr(probe, "connects", lambda *_: answers.pop(0))
+    assert not probe.is_cut_off(["api:6443"], dns="dns:53")
+
+
+def test_proof_waits_longer_where_dns_is_slow(monkeypatch):
+    """Only the clock of the probe is slow."""
+    monkeypatch.setattr(probe, "time", SimpleNamespace(monotonic=[0.1, 0.0].pop, sleep=lambda _: None))
+    monkeypatch.setattr(probe, "connects", lambda _, seconds=1.5: seconds > 1)
+    assert not probe.is_cut_off(["api:6443"], dns="dns:53")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")

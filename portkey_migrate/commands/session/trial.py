@@ -16,6 +16,7 @@ from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
 from portkey_migrate.moves.engine.trial_statements import accepts_failure, app_to_try, failed_trials, why_never_tried
 from portkey_migrate.moves.trial.draft import Draft
 from portkey_migrate.moves.trial.pods import LIFETIME
+from portkey_migrate.moves.trial.recipe import Afterwards
 from portkey_migrate.moves.triggers.forward import refuse_incomplete_rollback
 from portkey_migrate.systems.kube.clients import KUBECTL
 
@@ -40,7 +41,7 @@ class Trial:
         context = self.subjects.context(self.subjects.find(self.app))
         if not (current := context.migration.run_check(_IS_CURRENT)).passes:
             raise Blocked(f"{self.app} cannot be tried: {current.message}", why=current.fix, check=_IS_CURRENT, result=current)
-        ended = self._run.run(limit, keep=keep)
+        ended = self._run.run(limit, Afterwards.KEPT if keep else Afterwards.REMOVED)
         if isinstance(ended, Refused):
             raise ended
         return self._outcome(ended, [*_port_forwards(context, ended.draft)] if keep else None)

@@ -23,6 +23,7 @@ from portkey_migrate.journal.trials import RecordedTrial
 from portkey_migrate.moves import stored_items
 from portkey_migrate.moves.engine.trial_run import Judged, TrialRun
 from portkey_migrate.moves.engine.trial_statements import accepts_failure, failed_trials
+from portkey_migrate.moves.trial.recipe import Afterwards
 from portkey_migrate.moves.trial.volumes import CopyForTrial
 
 #: The data of an app and the nodes of Talos change, and no check shows whether that matters for its start.
@@ -35,7 +36,7 @@ def try_before_downtime(run: TrialRun, app: App, context_of_checks: Context) -> 
     trial = journal.latest_trials().get(run.app)
     logs: Sequence[LogExcerpt] = ()
     if trial is None or not _is_current(run, trial) or _unaccepted_failure(run, app, trial):
-        ended = run.run(_copy_limit(run, trial), context_of_checks=context_of_checks)
+        ended = run.run(_copy_limit(run, trial), Afterwards.STOPPED, context_of_checks)
         logs = ended.logs if isinstance(ended, Judged) else ()
         trial = journal.latest_trials()[run.app]
     if failure := _unaccepted_failure(run, app, trial):

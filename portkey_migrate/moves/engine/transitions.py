@@ -35,7 +35,7 @@ from portkey_migrate.journal.rows import NewRow, Row, Subject, Transition
 from portkey_migrate.journal.stored_texts import Purpose
 from portkey_migrate.journal.to_undo import leftovers
 from portkey_migrate.journal.way_back import K3s, Way, way_back
-from portkey_migrate.moves.engine import changed_machines, evening_trials, failed_moves
+from portkey_migrate.moves.engine import changed_machines, evening_trials, failed_moves, stopped_trials
 from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.engine.machine_advice import add_advice_about_machines
 from portkey_migrate.moves.engine.planned_trial import try_before_downtime
@@ -95,7 +95,7 @@ class Transitions:
         subject = self.subjects.find(id_)
         if subject.state in self.subjects.full_lifecycle(subject).one_way:
             return Outcome(id_, subject.state, lines=(f"{id_} is {subject.state}, nothing to do",))
-        with self.execution.moving(id_), self._progress_in_errors(id_):
+        with self._command_on(id_):
             return self._advance(id_, to, limit)
 
     def _advance(self, id_: str, to: str | None, limit: str | None) -> Outcome:
@@ -124,7 +124,12 @@ class Transitions:
             return self._at_gate(subject, "nothing to do before that" if self.subjects.soaks(subject) else "nothing to do")
         self.execution.refuse_while_others_unfinished(subject, goal)
         self._refuse_after_rollback_by_hand(subject)
-        self.remove_trial(id_)
+        if subject.state == life.prepared:
+            self.remove_trial(id_)
+        return self._forward_to(subject, goal)
+
+    def _forward_to(self, subject: Subject, goal: str) -> Outcome:
+        life = self.subjects.lifecycle(subject)
         is_tried = app_to_try(self.subjects, subject) is not None
         if not is_tried:
             self._report_failed_trial(subject)
@@ -133,8 +138,8 @@ class Transitions:
             if subject.soak_until is not None and 0 < (left := (subject.soak_until - clock.now()).total_seconds()) <= _AWAITED_SOAK:
                 clock.sleep(left + 0.01)
             self._forward(subject, life.next(subject.state), goal)
-            subject = self.subjects.find(id_)
-        trial = self.subjects.journal.latest_trials().get(id_) if is_tried else None
+            subject = self.subjects.find(subject.id)
+        trial = self.subjects.journal.latest_trials().get(subject.id) if is_tried else None
         return replace(self._at_gate(subject), details={"trial": trial.document()} if trial is not None else {})
 
     def _repeat_what_has_not_held(self, subject: Subject) -> None:
@@ -209,7 +214,7 @@ class Transitions:
 
         `among_others`: the statement that machines are off was made for many apps, so one whose nodes are ready gets its normal rollback.
         """
-        with self.execution.moving(id_), self._progress_in_errors(id_):
+        with self._command_on(id_):
             return self._rollback(id_, to, among_others=among_others)
 
     def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:
@@ -302,6 +307,11 @@ class Transitions:
         """What the operator has to know after a rollback."""
         rows, subject = self.subjects.journal.rows(back.id), self.subjects.find(back.subject)
         return [*leftovers(rows), *before_talos_returns(subject, rows, self.subjects.inventory(subject))]
+
+    @contextmanager
+    def _command_on(self, id_: str) -> Iterator[None]:
+        with stopped_trials.removing_afterwards(self.execution, id_, self.remove_trial), self.execution.moving(id_), self._progress_in_errors(id_):
+            yield
 
     @contextmanager
     def _progress_in_errors(self, id_: str) -> Iterator[None]:

@@ -13,14 +13,14 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, Interrupted, LogExcerpt, MigrateError, Refused, Unreachable, Usage
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Ref
-from portkey_migrate.core.model.trials import COPY_LIMIT, JUDGING_STEP, TRIAL, TrialResult, side_of_trials, trial_task
+from portkey_migrate.core.model.trials import COPY_LIMIT, JUDGING_STEP, PASSED, TRIAL, TrialResult, side_of_trials, trial_task
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
 from portkey_migrate.moves.engine.trial_statements import why_never_tried
 from portkey_migrate.moves.readiness.permissions import APPLY_ROLES, FOR_TRIAL, FOR_TRIAL_ON_K3S, not_granted
 from portkey_migrate.moves.trial.draft import Draft, read_draft, read_outline
-from portkey_migrate.moves.trial.recipe import namespace_of
+from portkey_migrate.moves.trial.recipe import Afterwards, namespace_of
 from portkey_migrate.moves.triggers.trial import RefuseTrial, StartTrial
 from portkey_migrate.systems.kube import kube_of
 
@@ -67,7 +67,7 @@ class TrialRun:
             return False
         return True
 
-    def run(self, limit: int, *, keep: bool = False, context_of_checks: Context | None = None) -> Judged | Refused:
+    def run(self, limit: int, afterwards: Afterwards = Afterwards.REMOVED, context_of_checks: Context | None = None) -> Judged | Refused:
         """Returns the refusal if the trial cannot run, which says nothing about the app.
 
         `limit`: the bytes up to which a volume is copied. `context_of_checks` is reused, so that the clusters are not read again.
@@ -76,13 +76,13 @@ class TrialRun:
             raise Usage(f"a trial needs the name of {self.task}", why="give that task of the plan another name", hint="migrate lint")
         again = Hint(f"migrate {'try' if self.is_requested else 'advance'} {arguments(self.app)}", "begins again")
         try:
-            return self._run(limit, context_of_checks, keep=keep)
+            return self._run(limit, afterwards, context_of_checks)
         except (Interrupted, Unreachable) as stopped:
             stopped.safe = "K3s serves the app as before. The next command removes what is left of the trial."
             stopped.hint = (again, Hint(f"migrate rollback {arguments(self.app)}", "only removes the trial"))
             raise
 
-    def _run(self, limit: int, context_of_checks: Context | None, *, keep: bool) -> Judged | Refused:
+    def _run(self, limit: int, afterwards: Afterwards, context_of_checks: Context | None) -> Judged | Refused:
         if self.subjects.journal.transitions(self.task):
             context_of_checks = None  # it may have seen objects of the earlier trial
         self.remove(self.app)
@@ -93,7 +93,7 @@ class TrialRun:
             return self._record_refusal(error, error.safe)
         task = self.subjects.find(self.task)
         lifecycle = self.subjects.full_lifecycle(task)
-        start = StartTrial(lifecycle, task, "done", self.execution, _raise, "done", draft, asks=self.is_requested, is_kept=keep)
+        start = StartTrial(lifecycle, task, "done", self.execution, _raise, "done", draft, asks=self.is_requested, afterwards=afterwards)
         try:
             declined = start.try_to_fire()
         except Unreachable:
@@ -104,8 +104,9 @@ class TrialRun:
         if declined is not None:
             raise declined
         result = TrialResult(**start.context.results[JUDGING_STEP].values)
-        logs = [*_logs(start.context.refresh(), draft)] if result.start_seconds is None else []
-        if not keep:
+        has_passed = result.outcome == PASSED
+        logs = [] if has_passed else [*_logs(start.context.refresh(), draft)]
+        if afterwards is Afterwards.REMOVED or (afterwards is Afterwards.STOPPED and not has_passed):
             self.remove(self.app)
         return Judged(result, draft, logs)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from enum import Enum, auto
 
 from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.items import Item, Recipe, Undo
@@ -32,16 +33,24 @@ from portkey_migrate.moves.trial.steps import (
     RemoveFromTrial,
     StartProver,
     StartTrialPod,
+    StopTrialPod,
 )
 from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, DiscardWithClaim, EndTrialCopy, StartTrialCopy, claim_of_copy, restore_job
+
+
+class Afterwards(Enum):
+    """What becomes of a trial after its verdict."""
+
+    REMOVED = auto()
+    KEPT = auto()  # its app goes on running
+    STOPPED = auto()  # if it has passed. Deleting its volumes and its namespace keeps Talos busy, so that waits until the move has ended
 
 
 def namespace_of(app_id: str) -> str:
     return f"pm-try-{own_name(app_id.partition('/')[2])}"
 
 
-def forward(draft: Draft, *, is_kept: bool = False) -> list[Item]:
-    """Unless the trial `is_kept`, its removal follows, which ends all Pods together."""
+def forward(draft: Draft, afterwards: Afterwards = Afterwards.REMOVED) -> list[Item]:
     trial, isolation = draft.namespace, draft.isolation
     side = draft.side
     with_ports = {key: with_address(key, draft.services) for key, spec in draft.services.items() if spec["ports"]}
@@ -78,7 +87,8 @@ def forward(draft: Draft, *, is_kept: bool = False) -> list[Item]:
             draft.cut_off,
             side=side,
         ),
-        *(RemoveFromTrial(trial, "Pod", name, side=side) for name in (PROVER, ASKER) if is_kept),
+        *(RemoveFromTrial(trial, "Pod", name, side=side) for name in (PROVER, ASKER) if afterwards is Afterwards.KEPT),
+        *(StopTrialPod(trial, "Pod", name, side=side) for name in (*pods, PROVER, ASKER) if afterwards is Afterwards.STOPPED),
     ]
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, field
+from dataclasses import asdict, field, replace
 from datetime import datetime
 from typing import Any, ClassVar
 
@@ -180,6 +180,11 @@ class RemoveFromTrial(TrialStep):
     def batch(self) -> str:
         return f"remove:{self.object_kind}"
 
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        """`StopTrialPod` may have deleted the object. Then `verify` waits for its end, and says why that does not come."""
+        seen = context.get(ref)
+        return seen if attempted else replace(seen, deleting=False)
+
     def desired(self, observed: Observation, context: Context) -> None:
         return None
 
@@ -198,6 +203,18 @@ class RemoveFromTrial(TrialStep):
             return unless_never_ended(waiting, context, [change.ref])
         is_late = context.seconds_since(f"ending:{change.ref}") > TO_END  # a claim runs nothing, so it must not keep the app from moving
         return warn(f"{named(change.ref)} is still being deleted") if is_late else waiting
+
+
+class StopTrialPod(RemoveFromTrial):
+    """Deletes a Pod of a trial that has passed. It ends behind the policy while the move goes on."""
+
+    kind = "trial-stop"
+
+    def reason_to_leave(self, context: Context) -> str:
+        return "" if context.results[JUDGING_STEP].values["outcome"] == PASSED else "its log is still needed"
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return ok("it is being deleted")
 
 
 # ---- the proof ----

@@ -28,7 +28,7 @@ class StartTrial(_OfTrial):
 
     draft: Draft
     asks: bool  # False: the plan has asked for the trial
-    is_kept: bool
+    afterwards: recipe.Afterwards
 
     @rule_of(Advance.operator_can_answer)
     def operator_can_answer(self) -> None:
@@ -43,7 +43,7 @@ class StartTrial(_OfTrial):
         ask(self.subjects, question, f"migrate try {arguments(app)}")
 
     def record(self) -> None:
-        self._recipe = {self.dest: recipe.forward(self.draft, is_kept=self.is_kept)}
+        self._recipe = {self.dest: recipe.forward(self.draft, self.afterwards)}
         self.context.copies = recipe.inventory_for_removal(self.draft)
         super().record()
 

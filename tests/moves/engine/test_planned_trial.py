@@ -1,16 +1,17 @@
 """When a move runs a trial, and what follows from it. The engine and its journal are real; one toy step stands for the whole trial."""
 
 from dataclasses import replace
+from itertools import groupby
 from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.core.errors import Blocked, Usage
+from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.items import Confirm
 from portkey_migrate.core.model import Task
 from portkey_migrate.core.model.results import block, ok
 from portkey_migrate.core.model.tasks import CopiedObjects
-from portkey_migrate.core.model.trials import JUDGING_STEP
+from portkey_migrate.core.model.trials import JUDGING_STEP, trial_task
 from portkey_migrate.core.steps import OnRollback
 from portkey_migrate.moves import methods, registry
 from portkey_migrate.moves.engine import transitions, trial_run
@@ -37,6 +38,7 @@ def questions(harness, monkeypatch):
     monkeypatch.setattr(ConfirmingOperator, "confirm", lambda _, question: asked.append(question) or True)
     monkeypatch.setitem(methods.METHODS, "toy", replace(toy_system.TOY, outage_states=("started", "routed")))
     set_key(harness, "run")
+    harness.sides = (*harness.sides, "target")
     harness.run(advance("prepared"))
     return asked
 
@@ -58,10 +60,15 @@ def ends(questions, monkeypatch):
             return block("Talos has no room") if end == "no-room" else ok(end, outcome=end, start_seconds=None, findings=[FINDING])
 
     monkeypatch.setitem(registry.STEPS, Judge.kind, Judge)
-    monkeypatch.setattr(recipe, "forward", lambda _, **__: [Judge("old", 1)])
+    monkeypatch.setattr(recipe, "forward", lambda *_: [Judge("old", 1)])
     monkeypatch.setattr(recipe, "inventory_for_removal", lambda _: CopiedObjects(()))
     monkeypatch.setattr(transitions, "why_never_tried", lambda *_: "")
-    for name, value in {"policy_enforcer": "cilium", "not_granted": (), "read_draft": SimpleNamespace(), "_logs": ()}.items():
+    for name, value in {
+        "policy_enforcer": "cilium",
+        "not_granted": (),
+        "read_draft": SimpleNamespace(),
+        "_logs": (),
+    }.items():
         monkeypatch.setattr(trial_run, name, lambda *_, value=value: value)
     yield coming
     assert coming == []
@@ -133,6 +140,69 @@ def test_only_the_first_trial_reuses_what_the_checks_have_read(harness, ends, mo
     assert [checks is draft for checks, draft in zip(of_checks, of_drafts, strict=True)] == [True, False]
 
 
+def moves_and_trial(harness):
+    """The subjects of the transitions since the preparation, each with its direction, and without repetitions."""
+
+    def read(transitions):
+        journal = transitions.subjects.journal
+        moves = sorted([*journal.transitions("app/x")[1:], *journal.transitions(trial_task("app/x"))], key=lambda move: move.id)
+        return [key for key, _ in groupby(f"{'app' if move.subject == 'app/x' else 'trial'} {move.direction}" for move in moves)]
+
+    return harness.run(read)
+
+
+def kill_in_the_downtime(harness, ends):
+    ends.append("passed")
+    harness.toy.faults = {harness.toy.sends + 2: "kill-after"}
+    assert harness.run(MOVE) is None
+    assert moves_and_trial(harness) == ["trial forward", "app forward"]
+
+
+def test_trial_that_has_passed_is_removed_after_the_move(harness, ends):
+    ends.append("passed")
+    harness.run(MOVE)
+    assert moves_and_trial(harness) == ["trial forward", "app forward", "trial back"]
+
+
+def test_trial_without_that_verdict_is_removed_before_the_move(harness, ends):
+    ends.append("inconclusive")
+    harness.run(MOVE)
+    assert moves_and_trial(harness) == ["trial forward", "trial back", "app forward"]
+
+
+def test_trial_is_removed_if_the_answer_is_no(harness, ends):
+    ends.append("passed")
+    decline_the_move(harness)
+    assert moves_and_trial(harness)[-1] == "trial back"
+
+
+@pytest.mark.parametrize(("command", "of_the_app"), [(MOVE, []), (rollback(), ["app back"]), (rollback("planned"), ["app back"])])
+def test_command_after_a_kill_ends_the_downtime_before_it_removes_the_trial(harness, ends, command, of_the_app):
+    kill_in_the_downtime(harness, ends)
+    assert harness.run(command).exit == 0
+    assert moves_and_trial(harness) == ["trial forward", "app forward", *of_the_app, "trial back"]
+
+
+def test_trial_waits_for_the_next_command_if_talos_is_silent_after_the_move(harness, ends, monkeypatch):
+    def is_off():
+        raise Unreachable("Talos does not answer")
+
+    ends.append("passed")
+    with monkeypatch.context() as patch:
+        patch.setattr(harness.toy, "version", is_off)
+        assert harness.run(MOVE).exit == 0
+    assert moves_and_trial(harness) == ["trial forward", "app forward"]
+    harness.run(MOVE)
+    assert moves_and_trial(harness)[-1] == "trial back"
+
+
+def test_refused_command_leaves_a_trial_that_the_owner_has_kept(harness, ends):
+    ends.append("passed")
+    harness.run(try_and_keep)
+    assert isinstance(harness.run(advance("nowhere")), Usage)
+    assert moves_and_trial(harness) == ["trial forward"]
+
+
 def test_result_counts_for_an_hour(harness, ends):
     ends.append("passed")
     decline_the_move(harness)
@@ -181,7 +251,7 @@ def evening(harness, questions, monkeypatch):
 
 
 def try_and_keep(engine):
-    return trial_run.TrialRun(engine.execution, "app/x", engine.remove_trial, is_requested=False).run(0, keep=True)
+    return trial_run.TrialRun(engine.execution, "app/x", engine.remove_trial, is_requested=False).run(0, recipe.Afterwards.KEPT)
 
 
 @pytest.mark.parametrize(("end", "sentence"), [("passed", "Trial on K3s passed: x."), ("killed", "Not tried: x.")])

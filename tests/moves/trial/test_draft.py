@@ -165,6 +165,12 @@ def test_app_runs_only_while_the_policy_exists_and_each_step_can_be_stored():
     assert [stored_items.from_data(json.loads(json.dumps(stored_items.to_data(item)))) for item in items] == items
 
 
+def test_trial_of_a_move_stops_each_of_its_pods_after_the_verdict():
+    draft = draft_of(workload("Deployment/wiki/wiki"), on_both=[service("wiki", "wiki")])
+    names = [item.name for item in recipe.forward(draft, recipe.Afterwards.STOPPED)]
+    assert names[-4:] == ["judge-trial", "trial-stop:wiki", "trial-stop:pm-prover", "trial-stop:pm-asker"]
+
+
 def test_receivers_are_dismissed_before_the_app_starts():
     draft = draft_of(workload("Deployment/wiki/wiki", claims=["data"]), on_both=[service("wiki", "wiki"), *claim("wiki", "data")], volumes=(DATA,))
     kinds = [item.kind for item in recipe.forward(draft)]

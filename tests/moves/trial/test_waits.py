@@ -13,7 +13,7 @@ from portkey_migrate.data.exports.steps import BackUpVolume
 from portkey_migrate.moves.engine.waiting import repeat_until_final
 from portkey_migrate.moves.trial.exports import MeasureRoom, RestoreForTrial
 from portkey_migrate.moves.trial.isolation import Isolation
-from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, MakeTrialNamespace, RemoveFromTrial, StartProver
+from portkey_migrate.moves.trial.steps import ASKER, PROVER, JudgeTrial, MakeTrialNamespace, RemoveFromTrial, StartProver, StopTrialPod
 from portkey_migrate.moves.trial.volumes import CLAIM, CopyForTrial, restore_job
 from tests.support.fake_clock import FakeClock
 from tests.support.manifests import manifest
@@ -82,6 +82,20 @@ def test_pod_that_never_ends_gets_the_command_that_removes_it():
     result = wait_for(RemoveFromTrial(TRIAL, "Pod", "wiki"), APP)
     assert result.verdict == "block"
     assert "delete pod wiki --force" in result.fix
+
+
+@pytest.mark.parametrize(("outcome", "is_left"), [("passed", False), ("failed", True), ("inconclusive", True)])
+def test_pod_is_stopped_only_if_its_log_is_not_needed(outcome, is_left):
+    context = replace(TwoClusters([], []).context(), results={JUDGE.name: ok(outcome=outcome)})
+    assert bool(StopTrialPod(TRIAL, "Pod", "wiki").reason_to_leave(context)) == is_left
+
+
+def test_removal_goes_on_to_its_own_wait_for_a_pod_that_was_stopped():
+    """The engine would wait silently for an object that is being deleted."""
+    pod = manifest(f"Pod/{TRIAL}/wiki")
+    pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    context = SimpleNamespace(get=lambda _: Observation(pod, deleting=True))
+    assert not RemoveFromTrial(TRIAL, "Pod", "wiki").observe(APP, context, attempted=False).deleting
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ _STEPS = (
     ("Restore the volumes", "", "trial-room trial-restore"),
     ("Cut it off, and prove that", "", "trial-prover trial-policy"),
     ("Start and watch the app", "", "trial-pod trial-verdict"),
-    ("", "", "start-trial-copy end-trial-copy end-trial-restore discard-trial-volume trial-removal"),
+    ("", "", "start-trial-copy end-trial-copy end-trial-restore discard-trial-volume trial-stop trial-removal"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),
     ("Remove it from K3s' etcd", "", "remove-etcd-member"),

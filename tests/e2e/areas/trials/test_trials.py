@@ -269,7 +269,7 @@ def test_move_tries_an_app_that_calls_others_with_the_printed_roles_and_after_ki
     assert trial["result"] == "passed"
     assert "It has tried to reach Service notes/notes and 192.168.1.1:8099" in trial["findings"][1]
     assert case.served_by("http://herald.home.arpa/") == "cellar"
-    assert "namespace/pm-try-herald" not in leftovers(case)
+    wait_for_the_end_of_earlier_trials(case)
     assert outside_server == {"/herald"}
     assert case.faults() == []
 

@@ -264,7 +264,13 @@ def test_overdue_backup_of_volsync_is_accepted_by_the_printed_line(clusters):
 
 def test_no_line_accepts_a_paused_source_which_would_not_make_the_safety_backup(clusters):
     result = overdue_backup(clusters, f"app/{NAME}:volsync-backup", paused=True)
-    assert (result.verdict, result.fix) == ("block", "remove `paused` from it, and wait for its next backup")
+    assert (result.verdict, result.fix) == ("block", "remove `paused` from it")
+
+
+def test_paused_source_blocks_although_its_last_backup_is_fresh(clusters):
+    assert check_by_id("backup-is-fresh").run(clusters.context()).verdict == "ok"
+    clusters.source.get("ReplicationSource")["spec"]["paused"] = True
+    assert check_by_id("backup-is-fresh").run(clusters.context()).verdict == "block"
 
 
 def test_safety_backup_that_has_not_ended_is_waited_for(clusters: Clusters) -> None:

@@ -63,13 +63,13 @@ def _of_volsync(context: Context, ref: Ref, source: Object) -> CheckResult:
     fix = Fix(
         "see the log of its mover Pod, and its status", KUBECTL.line(context, ref.system, ref.namespace, "get", "replicationsource", "-o", "yaml")
     )
+    if value_at(source, "spec.paused"):
+        return block(f"ReplicationSource {ref.name} is paused, so it would not make the backup of the move", "remove `paused` from it", **values)
     if coverage.last is None:
         return block("no backup has finished yet", fix, **values)
     if coverage.is_fresh(context.now()):
         return ok(f"{values['value']} old, limit {values['threshold']}", **values)
     what = f"the newest backup is {values['value']} old (limit {values['threshold']}, schedule {values['schedule'] or 'none'})"
-    if value_at(source, "spec.paused"):  # it would not make the backup of the move either
-        return block(f"{what}, and ReplicationSource {ref.name} is paused", "remove `paused` from it, and wait for its next backup", **values)
     return report(context, "volsync-backup", [coverage.claim], what, fix, **values)
 
 

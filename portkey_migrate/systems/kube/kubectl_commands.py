@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from portkey_migrate.core.cluster.names import DETOUR, ENTRANCE, FENCE, identifying_fields
+from portkey_migrate.core.cluster.names import DETOUR, FENCE, identifying_fields
 from portkey_migrate.core.cluster.workloads import LAST_RUN
 from portkey_migrate.core.model import Change, Ref, unflatten
 from portkey_migrate.core.text import shell_line
@@ -20,8 +20,12 @@ from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS
 # delete --raw` can send the UID as a precondition, which the server checks.
 
 _OPTIONS = '{"apiVersion":"v1","kind":"DeleteOptions","propagationPolicy":"Background","preconditions":{"uid":"%s"}}'
-#: Objects that every namespace contains, and ours that end with their namespace, as `kubectl get -o name` prints them.
-_ALWAYS_THERE = f"configmap/kube-root-ca[.]crt|serviceaccount/default|resourcequota/{FENCE}|service/{DETOUR}|(pod|endpointslice.*)/{ENTRANCE}-.*"
+#: A line for each object, with the kinds of its owners. No name can contain the separator.
+_OBJECTS = r'jsonpath={range .items[*]}{.kind}/{.metadata.name}%{.metadata.ownerReferences[*].kind}{"\n"}{end}'
+#: Objects that every namespace contains, and ours that end with their namespace.
+_ALWAYS_THERE = f"^(ConfigMap/kube-root-ca[.]crt|ServiceAccount/default|ResourceQuota/{FENCE}|Service/{DETOUR})%"
+#: An ending Pod and its CiliumEndpoint outlive the step that has deleted their workload. An owner of these kinds that stays is listed itself.
+_ENDS_WITH_ITS_OWNER = "%(Deployment|ReplicaSet|Pod|Service)$"
 
 
 def delete_command(change: Change, kubectl: Sequence[str], kind: Kind) -> list[str]:
@@ -67,10 +71,11 @@ def _find_uid(change: Change, kubectl: Sequence[str], kind: Kind) -> list[str]:
 def _only_if_empty(ref: Ref, kubectl: Sequence[str]) -> list[str]:
     """Ends the command if the namespace contains an object, or if a kind cannot be listed."""
     kinds = shell_line([*kubectl, "api-resources", "--namespaced", "--verbs=create,list", "-o", "name"])
-    look = shell_line([*kubectl, "-n", ref.name, "get", "--ignore-not-found", "-o", "name"])
+    look = shell_line([*kubectl, "-n", ref.name, "get", "--ignore-not-found", "-o", _OBJECTS])
     # Inside of $(…), an old shell such as the `sh` of macOS needs both parentheses of a pattern.
     each = f'case $kind in ({"|".join(sorted(DEPENDENT_KINDS))}) ;; (*) {look} "$kind" || echo "$kind cannot be listed" ;; esac'
-    each = f"for kind in $kinds; do {each}; done | grep -vxE {shell_line([_ALWAYS_THERE])} || [ $? = 1 ]"
+    only_others = shell_line(["sed", "-E", "-e", rf"\,{_ALWAYS_THERE}|{_ENDS_WITH_ITS_OWNER},d", "-e", "s/%.*//"])
+    each = f"for kind in $kinds; do {each}; done | {only_others}"
     return [f"kinds=$({kinds}) || exit", f"left=$({each})", f'[ -z "$left" ] || {{ echo {shell_line([f"{ref} is not empty:"])} $left; exit; }}']
 
 

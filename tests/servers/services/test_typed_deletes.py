@@ -71,9 +71,22 @@ def test_namespace_is_deleted_only_if_it_is_empty(api: Api, name: str, eventuall
     budgets = f"/apis/policy/v1/namespaces/{name}/poddisruptionbudgets"
     api.post(budgets, {"metadata": {"name": "theirs"}, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"a": "b"}}}})
     result = run_manual_command(api, deletion("Namespace", "", name, uid))
-    assert result.stdout.strip().endswith("is not empty: poddisruptionbudget.policy/theirs")
+    assert result.stdout.strip().endswith("is not empty: PodDisruptionBudget/theirs")
     assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == "Active"
     api.delete(f"{budgets}/theirs")
     result = run_manual_command(api, deletion("Namespace", "", name, uid))
     assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
     eventually(lambda: api.get(f"/api/v1/namespaces/{name}").status == 404, 30.0)
+
+
+@pytest.mark.parametrize(("owner", "said"), [("Pod", ""), ("Node", "is not empty: ConfigMap/part")])
+def test_part_of_a_deleted_workload_does_not_keep_its_namespace(api: Api, name: str, owner: str, said: str) -> None:
+    """The finalizer keeps the part, as its grace period keeps a Pod. An owner outside the namespace is not listed, so its parts count."""
+    uid = api.post("/api/v1/namespaces", {"metadata": {"name": name}}).body["metadata"]["uid"]
+    maps = f"/api/v1/namespaces/{name}/configmaps"
+    owners = [{"apiVersion": "v1", "kind": owner, "name": "gone", "uid": uid}]
+    assert api.post(maps, {"metadata": {"name": "part", "ownerReferences": owners, "finalizers": ["example.org/wait"]}}).status == 201
+    result = run_manual_command(api, deletion("Namespace", "", name, uid))
+    assert (result.returncode, result.stdout.strip().removeprefix(f"Namespace {name}@target "), result.stderr) == (0, said, "")
+    assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == ("Active" if said else "Terminating")
+    api.merge(f"{maps}/part", {"metadata": {"finalizers": None}})

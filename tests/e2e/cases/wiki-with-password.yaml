@@ -27,6 +27,7 @@ spec:
           valueFrom:
             fieldRef: {fieldPath: spec.nodeName}
         - {name: DATABASE_URL, value: 'postgres://postgres@db/app'}
+        - {name: READY, value: db}  # as docs/reference/traffic.md#limits-of-the-wait asks of a web server with a database
         - name: PGPASSWORD
           valueFrom:
             secretKeyRef: {name: db, key: password}

@@ -35,7 +35,6 @@ class _Options:
     timeout: float = 60.0  # seconds for which a recipe repeats it while the result is not-yet
     sources: str = ""  # facts that it relies on, each as `facts/PAGE#heading`
     needs_target: bool = True  # False: without the target, it checks only the source
-    enters_pods: bool = False  # it usually runs a command in the app's containers. Before a transition, such checks run side by side
     confirms: str = ""  # the effect that it confirms if it passes (`core/model/effects.py`); "": none
 
 

@@ -180,12 +180,7 @@ def start_fits_the_limit(context: Context) -> CheckResult:
     return ok(_started(start), cluster="source", **{POD_SECONDS: max(start or 0.0, grace), HAS_PROBES: has_probes})
 
 
-@check(
-    reads=("source",),
-    real_case="test_ordinary_apps.py::test_pod_that_ends_slowly",
-    sources="facts/kubernetes#pods-that-end-slowly",
-    enters_pods=True,
-)
+@check(reads=("source",), real_case="test_ordinary_apps.py::test_pod_that_ends_slowly", sources="facts/kubernetes#pods-that-end-slowly")
 def stop_fits_the_limit(context: Context) -> CheckResult:
     """No Pod of the app is known to end too slowly for the limit. A grace period that would allow it is a warning."""
     if context.app is None or not context.app.outage or not context.rollback_seconds:

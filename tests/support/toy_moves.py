@@ -20,7 +20,6 @@ from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Outcome, Transitions
 from portkey_migrate.moves.kinds import lifecycle
 from portkey_migrate.moves.readiness.blockers import stranded_apps
-from portkey_migrate.systems.local.real import RealTasks
 from tests.support import toy_system
 from tests.support.fake_clock import FakeClock
 from tests.support.inventories import make_inventory
@@ -94,7 +93,7 @@ class Harness:
 
     def ports(self) -> Ports:
         unused: Any = None
-        return Ports(self.clock, RealTasks(), type("T", (), {"fetch": None})(), unused, Ids(), ConfirmingOperator())
+        return Ports(self.clock, unused, type("T", (), {"fetch": None})(), unused, Ids(), ConfirmingOperator())
 
     def values(self) -> dict[str, Any]:
         return {ref.name: object_.get("value") for ref, (object_, _, _) in sorted(self.toy.objects.items())}

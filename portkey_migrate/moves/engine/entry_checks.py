@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping, Sequence
 from datetime import datetime
-from functools import partial
 from typing import Any
 
 from portkey_migrate.apps.platform.provided import counting_on_tasks, result_of_refusal
 from portkey_migrate.core import checks
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked, MigrateError, Unreachable
+from portkey_migrate.core.errors import Blocked, Unreachable
 from portkey_migrate.core.events import EventHandler
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Check, Item
@@ -51,24 +49,9 @@ def run_checks(context: Context, subject: str, definitions: Sequence[checks.Chec
     return [run_check(context, subject, check, now, say) for check in definitions]
 
 
-def results_from_pods(context: Context, definitions: Iterable[checks.CheckDefinition]) -> dict[str, CheckResult]:
-    """Runs the checks that enter Pods side by side, and returns their results by id. One without a result is repeated at its turn."""
-
-    def look(check: checks.CheckDefinition) -> CheckResult | None:
-        with suppress(MigrateError):
-            return check.run(context)
-        return None
-
-    slow = [check for check in definitions if check.enters_pods]
-    results = context.in_parallel([partial(look, check) for check in slow])
-    return {check.id: result for check, result in zip(slow, results, strict=True) if result is not None and result.verdict != "not-yet"}
-
-
-def run_check(
-    context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler, known: CheckResult | None = None
-) -> CheckRecord:
-    """Runs one check, unless its result is `known`, and reports it."""
-    result = check.weigh(counting_on_tasks(context, check.id, _result_of(context, check) if known is None else known))
+def run_check(context: Context, subject: str, check: checks.CheckDefinition, now: datetime, say: EventHandler) -> CheckRecord:
+    """Runs one check and reports its result."""
+    result = check.weigh(counting_on_tasks(context, check.id, _result_of(context, check)))
     uid = context.identity.get(check.reads[0] if check.reads else "", ("", ""))[0]
     say({"event": "check", "subject": subject, "name": check.id, "verdict": result.verdict, "why": result.message, "took": 0.0, "guard": True})
     return CheckRecord(subject, check.id, result, now, None, uid, recorded_data(check))

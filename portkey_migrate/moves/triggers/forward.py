@@ -16,14 +16,14 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import MigrateError, OutsideWindow, Refused, Unreachable
 from portkey_migrate.core.events import Event
 from portkey_migrate.core.hints import arguments
-from portkey_migrate.core.model.results import LOSS, CheckResult
+from portkey_migrate.core.model.results import LOSS
 from portkey_migrate.core.model.tasks import ADOPTED
 from portkey_migrate.core.plan.times import next_opening
 from portkey_migrate.core.recipes import Method
 from portkey_migrate.core.text import MINUTE, duration
 from portkey_migrate.journal.rows import CheckRecord, NewRow, Row, Subject, Transition
 from portkey_migrate.moves import kinds, stored_items
-from portkey_migrate.moves.engine.entry_checks import checks_of, failure_of, results_from_pods, run_check
+from portkey_migrate.moves.engine.entry_checks import checks_of, failure_of, run_check
 from portkey_migrate.moves.engine.execution import STEP_FAILURES, Execution
 from portkey_migrate.moves.engine.questions import refuse_without_operator
 from portkey_migrate.moves.engine.subjects import Subjects
@@ -69,11 +69,6 @@ class _Forward(Model):
         """The checks by id, and the timestamp that they share. They reuse the LIST results of each other and of the discovery before them."""
         return {check.id: check for check in self.applicable_checks()}, self.context.now()
 
-    @computed_once
-    def _results_from_pods(self) -> dict[str, CheckResult]:
-        applicable, _ = self._checks
-        return results_from_pods(self.context, applicable.values())
-
     def run_check(self, id_: str) -> None:
         if self.refusals:
             self._leaves_out_checks = True
@@ -81,8 +76,7 @@ class _Forward(Model):
         applicable, now = self._checks
         try:
             if id_ in applicable:
-                known = self._results_from_pods.get(id_) if applicable[id_].enters_pods else None
-                self.check_records.append(run_check(self.context, self.subject.id, applicable[id_], now, self._say_result, known))
+                self.check_records.append(run_check(self.context, self.subject.id, applicable[id_], now, self._say_result))
         except (Refused, Unreachable) as refusal:  # a cluster cannot be read, so the other checks would only wait for it
             self.refusals.append(refusal)
 

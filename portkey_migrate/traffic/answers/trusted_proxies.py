@@ -70,7 +70,6 @@ def pod_network(parts: Sequence[IPv4Network]) -> str:
     real_case="test_ordinary_apps.py::test_app_that_trusts_only_the_proxies_of_k3s",
     needs_target=False,
     sources="facts/kubernetes#connections-between-clusters",
-    enters_pods=True,
 )
 def app_trusts_the_new_proxies(context: Context) -> CheckResult:
     """No list of trusted proxies in the app's variables or mounted files has the Pod network of K3s without that of Talos."""

@@ -201,13 +201,6 @@ def ran(harness, monkeypatch):
     return ran
 
 
-def test_checks_that_enter_pods_start_together(harness, ran):
-    harness.failing = {"backup-is-fresh"}
-    harness.run(advance("prepared"))
-    first = min(ran.index(id_) for id_ in ran if registry.CHECKS[id_].enters_pods)
-    assert set(ran[first : first + 3]) == {"app-trusts-the-new-proxies", "no-data-ends-with-a-pod", "stop-fits-the-limit"}
-
-
 def test_all_checks_run_and_are_recorded_although_the_first_one_fails(harness, ran):
     harness.failing = {min(app.PREPARATION), "backup-is-fresh", "vm-snapshot-is-fresh"}
     error = harness.run(advance("prepared"))

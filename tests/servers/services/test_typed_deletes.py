@@ -79,8 +79,8 @@ def test_namespace_is_deleted_only_if_it_is_empty(api: Api, name: str, eventuall
     eventually(lambda: api.get(f"/api/v1/namespaces/{name}").status == 404, 30.0)
 
 
-@pytest.mark.parametrize(("owner", "said"), [("Pod", ""), ("Node", "is not empty: ConfigMap/part")])
-def test_part_of_a_deleted_workload_does_not_keep_its_namespace(api: Api, name: str, owner: str, said: str) -> None:
+@pytest.mark.parametrize(("owner", "said"), [("Pod", ""), ("Node", "is not empty: ConfigMap/part")], ids=["pod", "node"])
+def test_owner_decides_if_a_part_counts(api: Api, name: str, owner: str, said: str) -> None:
     """The finalizer keeps the part, as its grace period keeps a Pod. An owner outside the namespace is not listed, so its parts count."""
     uid = api.post("/api/v1/namespaces", {"metadata": {"name": name}}).body["metadata"]["uid"]
     maps = f"/api/v1/namespaces/{name}/configmaps"

@@ -79,14 +79,34 @@ def test_namespace_is_deleted_only_if_it_is_empty(api: Api, name: str, eventuall
     eventually(lambda: api.get(f"/api/v1/namespaces/{name}").status == 404, 30.0)
 
 
-@pytest.mark.parametrize(("owner", "said"), [("Pod", ""), ("Node", "is not empty: ConfigMap/part")], ids=["pod", "node"])
-def test_owner_decides_if_a_part_counts(api: Api, name: str, owner: str, said: str) -> None:
-    """The finalizer keeps the part, as its grace period keeps a Pod. An owner outside the namespace is not listed, so its parts count."""
+def namespace_with_owned_objects(api: Api, name: str, *owner_kinds: str) -> str:
+    """Returns its UID. It has a ConfigMap for each kind of owner, which a finalizer keeps as its grace period keeps a Pod."""
     uid = api.post("/api/v1/namespaces", {"metadata": {"name": name}}).body["metadata"]["uid"]
-    maps = f"/api/v1/namespaces/{name}/configmaps"
-    owners = [{"apiVersion": "v1", "kind": owner, "name": "gone", "uid": uid}]
-    assert api.post(maps, {"metadata": {"name": "part", "ownerReferences": owners, "finalizers": ["example.org/wait"]}}).status == 201
+    for kind in owner_kinds:
+        owner = {"apiVersion": "apps/v1" if kind in ("Deployment", "ReplicaSet") else "v1", "kind": kind, "name": "gone", "uid": uid}
+        metadata = {"name": f"of-{kind.lower()}", "ownerReferences": [owner], "finalizers": ["example.org/wait"]}
+        assert api.post(f"/api/v1/namespaces/{name}/configmaps", {"metadata": metadata}).status == 201
+    return str(uid)
+
+
+def remove_finalizers(api: Api, namespace: str) -> None:
+    maps = f"/api/v1/namespaces/{namespace}/configmaps"
+    for item in api.get(maps).body["items"]:
+        api.merge(f"{maps}/{item['metadata']['name']}", {"metadata": {"finalizers": None}})
+
+
+def test_objects_of_a_deleted_workload_do_not_keep_their_namespace(api: Api, name: str) -> None:
+    uid = namespace_with_owned_objects(api, name, "Deployment", "ReplicaSet", "Pod", "Service")
     result = run_manual_command(api, deletion("Namespace", "", name, uid))
-    assert (result.returncode, result.stdout.strip().removeprefix(f"Namespace {name}@target "), result.stderr) == (0, said, "")
-    assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == ("Active" if said else "Terminating")
-    api.merge(f"{maps}/part", {"metadata": {"finalizers": None}})
+    assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
+    assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == "Terminating"
+    remove_finalizers(api, name)
+
+
+def test_object_whose_owner_is_outside_keeps_its_namespace(api: Api, name: str) -> None:
+    uid = namespace_with_owned_objects(api, name, "Node")
+    result = run_manual_command(api, deletion("Namespace", "", name, uid))
+    assert (result.returncode, result.stderr) == (0, "")
+    assert result.stdout.strip() == f"Namespace {name}@target is not empty: ConfigMap/of-node"
+    assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == "Active"
+    remove_finalizers(api, name)

@@ -17,6 +17,7 @@ from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, o
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.copy.copy_pods import deletion_of_kept, running
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.listings import LISTED_OWNERS
 
 #: In place of a kind: a namespace that is deleted only if it is empty, and a folder in a volume.
 EMPTY_NAMESPACE, KEPT_FILES = "empty-namespace", "kept-files"
@@ -68,12 +69,9 @@ def other_contents(context: Context, namespace: str, removed: Iterable[Ref]) -> 
 
 
 def _ends_with_its_owner(metadata: Fields) -> bool:
-    """Whether Kubernetes deletes the object with a part of a stand-in, as it does the CiliumEndpoint of a Pod.
-
-    These owners are in the same namespace, so one that stays is listed itself.
-    """
+    """Whether Kubernetes deletes the object with a part of a stand-in, as it does the CiliumEndpoint of a Pod."""
     owners = {owner["kind"] for owner in metadata.get("ownerReferences") or ()}
-    return bool(owners) and owners <= {"ReplicaSet", "Pod", "Service"}
+    return bool(owners) and owners <= LISTED_OWNERS
 
 
 class DiscardKeptFiles(Step):

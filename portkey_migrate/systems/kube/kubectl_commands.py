@@ -13,7 +13,7 @@ from portkey_migrate.core.model import Change, Ref, unflatten
 from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import operation
 from portkey_migrate.systems.kube.catalog import Kind, kind_of
-from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS
+from portkey_migrate.systems.kube.listings import DEPENDENT_KINDS, LISTED_OWNERS
 
 # ---- deletes ----
 # A command must delete the object that a step created, and no other with the same name. `kubectl delete` deletes any object with the name. `kubectl
@@ -24,8 +24,7 @@ _OPTIONS = '{"apiVersion":"v1","kind":"DeleteOptions","propagationPolicy":"Backg
 _OBJECTS = r'jsonpath={range .items[*]}{.kind}/{.metadata.name}%{.metadata.ownerReferences[*].kind}{"\n"}{end}'
 #: Objects that every namespace contains, and ours that end with their namespace.
 _ALWAYS_THERE = f"^(ConfigMap/kube-root-ca[.]crt|ServiceAccount/default|ResourceQuota/{FENCE}|Service/{DETOUR})%"
-#: An ending Pod and its CiliumEndpoint outlive the step that has deleted their workload. An owner of these kinds that stays is listed itself.
-_ENDS_WITH_ITS_OWNER = "%(Deployment|ReplicaSet|Pod|Service)$"
+_ENDS_WITH_ITS_OWNER = f"%({'|'.join(sorted(LISTED_OWNERS))})$"
 
 
 def delete_command(change: Change, kubectl: Sequence[str], kind: Kind) -> list[str]:
@@ -76,7 +75,11 @@ def _only_if_empty(ref: Ref, kubectl: Sequence[str]) -> list[str]:
     each = f'case $kind in ({"|".join(sorted(DEPENDENT_KINDS))}) ;; (*) {look} "$kind" || echo "$kind cannot be listed" ;; esac'
     only_others = shell_line(["sed", "-E", "-e", rf"\,{_ALWAYS_THERE}|{_ENDS_WITH_ITS_OWNER},d", "-e", "s/%.*//"])
     each = f"for kind in $kinds; do {each}; done | {only_others}"
-    return [f"kinds=$({kinds}) || exit", f"left=$({each})", f'[ -z "$left" ] || {{ echo {shell_line([f"{ref} is not empty:"])} $left; exit; }}']
+    return [
+        f"kinds=$({kinds}) || exit",
+        f"left=$({each}) || exit",
+        f'[ -z "$left" ] || {{ echo {shell_line([f"{ref} is not empty:"])} $left; exit; }}',
+    ]
 
 
 # ---- any change ----

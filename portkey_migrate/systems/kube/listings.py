@@ -29,6 +29,9 @@ LEFT_OUT = PASSING | {"Endpoints"}
 INCOMPLETE = LEFT_OUT | ONLY_METADATA
 #: Kubernetes creates and deletes these with other objects. EndpointSlices are not included, because a user can create one without a Service.
 DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
+#: An ending Pod and its CiliumEndpoint outlive the step that has deleted their workload. What owners of these kinds own does not keep a namespace
+#: from being empty: such an owner is in the same namespace, so one that stays is listed itself.
+LISTED_OWNERS = frozenset({"Deployment", "ReplicaSet", "Pod", "Service"})
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _PAGE_SIZE = "500"
 _CONNECTIONS = 3  # for the lists of all kinds. Each holds a page in the memory of the API server, which can be a small board

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -77,6 +79,18 @@ def test_namespace_is_deleted_only_if_it_is_empty(api: Api, name: str, eventuall
     result = run_manual_command(api, deletion("Namespace", "", name, uid))
     assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
     eventually(lambda: api.get(f"/api/v1/namespaces/{name}").status == 404, 30.0)
+
+
+def test_failing_filter_keeps_the_namespace(api: Api, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    uid = api.post("/api/v1/namespaces", {"metadata": {"name": name}}).body["metadata"]["uid"]
+    create_configmap(api, f"/api/v1/namespaces/{name}/configmaps", "theirs")
+    sed = tmp_path / "sed"
+    sed.write_text("#!/bin/sh\ncat >/dev/null\necho 'sed: illegal option' >&2\nexit 2\n")
+    sed.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    result = run_manual_command(api, deletion("Namespace", "", name, uid))
+    assert (result.returncode, result.stderr) == (2, "sed: illegal option\n")
+    assert api.get(f"/api/v1/namespaces/{name}").body["status"]["phase"] == "Active"
 
 
 def namespace_with_owned_objects(api: Api, name: str, *owner_kinds: str) -> str:

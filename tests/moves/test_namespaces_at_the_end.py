@@ -29,6 +29,7 @@ REMOVED = [Ref("target", "Service", "old", "old"), Ref("target", "ReplicaSet", "
         ([], []),
         ([listed("Pod", "shell"), listed("CiliumEndpoint", "shell", "Pod")], ["Pod shell"]),
         ([listed("ReplicaSet", "web"), listed("Pod", "web-1", "ReplicaSet")], ["ReplicaSet web"]),
+        ([listed("Deployment", "web"), listed("ReplicaSet", "web-5d", "Deployment")], ["Deployment web"]),
         ([listed("EndpointSlice", "nas")], ["EndpointSlice nas"]),
         ([listed("Secret", "token", "Service", "ClusterSecret")], ["Secret token"]),
     ],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
-from typing import Any
+from typing import Any, cast
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment
@@ -14,7 +14,7 @@ from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.cluster.workloads import containers_of, is_off, pod_spec
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
-from portkey_migrate.core.model import Member, Ref, value_at
+from portkey_migrate.core.model import App, Member, Ref, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.inventory import TCP, UDP, NetworkNeeds
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, ok, skip, warn, worst_of
@@ -179,11 +179,13 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
 @check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
 def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     """The app names no cluster IP in its settings, and no Service of it has a fixed one, unless that Service has the same on Talos."""
-    named = inventory_of(context).network_needs.cluster_ips.items()
+    app = cast("App", context.app)
+    assignment = read_assignment(context, app)  # not the inventory: since the preparation, a setting can have changed on both clusters
+    named = read_network_needs(assignment.apps[app.name], assignment, context).cluster_ips.items()
     changing = {f"{address} (Service {service})": service for address, service in named if not _keeps_its_address(service, address, context)}
     values: dict[str, Any] = {"value": len(changing), "threshold": 0, "cluster": "both"}
     if changing:
-        what = f"the app names or fixes the cluster IP {listed([*changing])}, which is another one on Talos"
+        what = f"the app names or fixes a cluster IP that is another one on Talos: {listed([*changing])}"
         fix = "use the name of the Service in place of its address. Create a Service with a fixed `clusterIP` again without it"
         return report(context, "cluster-ip", changing.values(), what, fix, **values)
     return ok("the app depends on no cluster IP", **values)
@@ -207,7 +209,7 @@ def app_needs_no_host_port(context: Context) -> CheckResult:
     problems = []
     if members := [member for member in inventory.members if _uses_ports_of_nodes(member, context)]:
         on_nodes = [f"{member.kind} {member.name}" for member in members]
-        what = f"{listed(on_nodes)} uses hostNetwork or a hostPort, so its clients there need the address of its node of Talos after the switchover"
+        what = f"with hostNetwork or a hostPort, clients of {listed(on_nodes)} need the address of a node of Talos after the switchover"
         problems.append(report(context, "host-ports", [member.label for member in members], f"{what}, and the old one after a rollback"))
     return counted(problems, "the app opens no port of a node", "source")
 

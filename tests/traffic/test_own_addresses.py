@@ -10,6 +10,7 @@ from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Ref, escape_key, value_at
 from portkey_migrate.moves.registry import check_by_id
+from portkey_migrate.moves.state_machines.app import CUTOVER, STOP_AT_ONCE
 from portkey_migrate.traffic.addresses.steps import AdvertiseAddress, KeepNodePorts, ReleaseServiceAddress, ServiceAddressPool, TakeServiceAddress
 from portkey_migrate.traffic.relays.discovery import read_relays
 from portkey_migrate.traffic.relays.steps import MakeRelay
@@ -215,7 +216,7 @@ API_SERVER = service("default", "kubernetes", clusterIP="10.43.0.1")
         ("app-needs-no-cluster-ip", [API_SERVER, service("wiki", "wiki", clusterIP="10.43.0.53")], "10.43.0.53 (Service wiki/wiki)"),
         ("app-needs-no-cluster-ip", [API_SERVER, service("wiki", "wiki", clusterIP="10.43.7.53")], ""),
         ("target-enforces-policies", [manifest("NetworkPolicy/wiki/closed", {"podSelector": {}})], "wiki/closed would keep nobody out"),
-        ("app-needs-no-host-port", [workload("Deployment/wiki/wiki", pods={"hostNetwork": True})], "Deployment wiki uses hostNetwork"),
+        ("app-needs-no-host-port", [workload("Deployment/wiki/wiki", pods={"hostNetwork": True})], "a hostPort, clients of Deployment wiki"),
     ],
 )
 def test_what_cannot_be_carried_is_said_with_a_way_on(check, objects, message):
@@ -224,6 +225,15 @@ def test_what_cannot_be_carried_is_said_with_a_way_on(check, objects, message):
     clusters.plan = accepting(clusters.plan)
     assert bool(clusters.check(check).fix) == bool(message)
     assert (result.verdict, message in result.message) == ("warn" if message else "ok", True), result.message
+
+
+def test_cluster_ip_that_is_set_after_the_preparation_is_found_before_the_downtime():
+    prepared = clusters_with(API_SERVER).inventory()
+    changed = clusters_with(API_SERVER, workload("Deployment/wiki/wiki", env=["https://10.43.0.1:443"]))
+    changed.plan = accepting(changed.plan)
+    result = check_by_id("app-needs-no-cluster-ip").run(changed.context(prepared))
+    assert (result.verdict, result.fix.splitlines()[-1]) == ("block", "- app/wiki:cluster-ip:default/kubernetes")
+    assert "app-needs-no-cluster-ip" in set(CUTOVER) & set(STOP_AT_ONCE)
 
 
 @pytest.mark.parametrize(("is_announced", "deployed_by", "verdict"), [(False, FLUX, "ok"), (True, (), "warn"), (True, FLUX, "block")])

@@ -83,6 +83,7 @@ PREPARATION = (
 CUTOVER = (
     "addresses-can-move",
     "api-server-works-without-the-app",
+    "app-needs-no-cluster-ip",
     "app-needs-no-host-port",
     "app-needs-no-udp-relay",
     "app-starts-without-its-hosts",
@@ -144,6 +145,7 @@ CUTOVER = (
 PREPARATION_AT_ONCE = tuple(sorted((*PREPARATION, "copies-are-valid", "images-outlive-k3s")))
 #: Before an app stops, if everything moves at once. `plan-can-finish` runs them for all apps before the first one stops.
 STOP_AT_ONCE = (
+    "app-needs-no-cluster-ip",
     "app-trusts-the-new-proxies",
     "host-paths-exist-on-talos",
     "local-time-is-kept",

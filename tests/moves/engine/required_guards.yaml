@@ -15,7 +15,7 @@ app:
     local-time-is-kept host-paths-exist-on-talos
     node-selectors-match api-server-works-without-the-app addresses-can-move
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
-    app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
+    app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance prepared quiesced: >-
     is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open backup-is-fresh
     backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
@@ -28,7 +28,7 @@ app:
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
-    app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
+    app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance started routed: >-
     backup-is-fresh backup-is-real backup-keeps-three callers-still-reach-the-app claim-is-bound claim-name-is-free clients-know-the-address
     clusters-are-different csi-secrets-are-there dns-has-one-owner dns-names-are-kept fence-blocks-only-its-app fences-are-in-place
@@ -40,7 +40,7 @@ app:
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
-    app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
+    app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees
@@ -55,7 +55,7 @@ app:
   resolve forgotten stays: operator-agrees
 app, all at once:
   advance planned prepared: [*app-prepared, copies-are-valid images-outlive-k3s]
-  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open app-trusts-the-new-proxies objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
+  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open app-needs-no-cluster-ip app-trusts-the-new-proxies objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
   advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees

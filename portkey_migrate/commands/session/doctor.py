@@ -273,13 +273,20 @@ class Examination:
         return [Finding("Kubernetes", warn(f"it goes back from {on_k3s} on K3s to {on_talos} on Talos", fix))]
 
     def _kubectl(self) -> list[Finding]:
-        if "kubectl" not in self._words:
+        """Unless a command of the plan uses it, it only enters Pods. Any version does that, and only a database demands it."""
+        is_in_plan = "kubectl" in self._words
+        if not is_in_plan and not self.plan.apps:
             return [Finding("kubectl", skip("no command of the plan uses it"))]
         ran = self.connections.ports.run(["kubectl", "version", "--client", "--output=json"], LIMIT)
         text = (ran.stderr or ran.stdout).strip()
         with suppress(ValueError, KeyError, TypeError):
             text = str(json.loads(ran.stdout)["clientVersion"]["gitVersion"])
-        return [Finding("kubectl", kubectl_fits(text, {CLUSTERS[side]: version for side, version in self._servers.items() if version}))]
+        result = kubectl_fits(text, {CLUSTERS[side]: version for side, version in self._servers.items() if version})
+        if is_in_plan:
+            return [Finding("kubectl", result)]
+        if minor(text):
+            return [Finding("kubectl", ok(text))]
+        return [Finding("kubectl", warn(f"{_without_version('kubectl', text)}. It reads databases, and looks for data in Pods", result.fixes))]
 
     def _helm(self) -> list[Finding]:
         if "helm" not in self._words:

@@ -17,6 +17,7 @@ from portkey_migrate.core.cluster.programs import Program, programs_of, running_
 from portkey_migrate.core.cluster.workloads import owner_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.databases.servers import problem_in
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 EMPTY_DIR, IMAGE_VOLUME, OWN_FILES = "emptyDir", "volume of the image", "container's own files"
 _TIMEOUT = 60.0  # seconds
@@ -95,7 +96,7 @@ class Container:
         arguments = [str(int(self.started)), "\n".join(mount.folder for mount in self.empty_dirs), "\n".join([*lasting, *skipped])]
         command = [*self.in_container(context), "sh", "-c", script, "sh", "list_files", *arguments, "\n".join(self._passed_on()), self.pod_name]
         result = context.run(command, _TIMEOUT)
-        self.has_access = not re.search(r"[Ff]orbidden|kubectl: not found", result.stderr)
+        self.has_access = not (re.search(r"[Ff]orbidden", result.stderr) or KUBECTL.is_missing(result.stderr))
         if result.code == 1 and self.has_access:  # the status of `kubectl` for a lost connection too
             result = context.run(command, _TIMEOUT)
         self.has_answered = bool(result.stdout)

@@ -6,6 +6,7 @@ Both clusters have objects of the same names, so a command that follows the curr
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -37,6 +38,10 @@ class Client:
     def line(self, context: Context, side: str, namespace: str, *arguments: str) -> str:
         """A command for the operator to copy, with each word quoted."""
         return shell_line(self.words(context, side, namespace, *arguments))
+
+    def is_missing(self, output: str) -> bool:
+        """Whether the output of a failed command says that this computer lacks the program. `env` starts it if there are several kubeconfigs."""
+        return bool(re.search(rf"\b{self.program}\W?: (not found|No such file)", output))
 
 
 KUBECTL = Client("kubectl")

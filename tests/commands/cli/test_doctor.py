@@ -227,6 +227,18 @@ def test_helm_that_cannot_run_the_plan_blocks(tmp_path, repo, word, output, mess
     assert (found.result.verdict, message in found.result.message) == ("block", True)
 
 
+@pytest.mark.parametrize(
+    ("ran", "verdict"),
+    [(CommandResult(127, "", "kubectl: not found"), "warn"), (CommandResult(0, '{"clientVersion": {"gitVersion": "v1.20.2"}}', ""), "ok")],
+)
+def test_any_kubectl_is_wanted_for_apps_although_no_task_uses_it(tmp_path, repo, ran, verdict):
+    examined = examination(tmp_path, repo)
+    examined.plan = replace(examined.plan, tasks={})
+    examined.connections.ports.run = lambda *_: ran
+    (found,) = examined._kubectl()
+    assert (found.result.verdict, "dl.k8s.io" in found.result.fix) == (verdict, verdict == "warn")
+
+
 def test_remedies_fit_a_mac(monkeypatch):
     monkeypatch.setattr("platform.system", lambda: "Darwin")
     monkeypatch.setattr("platform.machine", lambda: "arm64")

@@ -11,6 +11,8 @@ import pytest
 
 from portkey_migrate.core.model import Change, CountedLines, Database, Ref
 from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, ok
+from portkey_migrate.core.ports import CommandResult
+from portkey_migrate.data.databases import servers
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.vaultwarden import NAME, Clusters, pod
 
@@ -65,6 +67,24 @@ def test_only_lost_data_ends_the_move(clusters: Clusters, difference: dict[str, 
     rows = {table: number for table, number in {**BEFORE, **difference}.items() if number is not None}
     result = compare(clusters, rows, lines)
     assert (result.verdict, result.message[: len(message)]) == (verdict, message)
+
+
+@pytest.mark.parametrize(
+    ("stderr", "remedy"),
+    [
+        ("kubectl: not found", "install kubectl"),
+        ("env: 'kubectl': No such file or directory", "install kubectl"),
+        ("sh: 1: psql: not found", "name a login"),
+    ],
+)
+def test_missing_kubectl_is_not_taken_for_a_wrong_login(clusters, stderr, remedy):
+    clusters.source.put(pod("vaultwarden-s", "metal0"))
+    clusters.inventory = replace(clusters.inventory, databases=(Database(NAME, NAME, "db", "postgres"),))
+    context = clusters.context()
+    databases = servers.Databases(lambda *_, **__: CommandResult(127, "", stderr), lambda _side: ["kubectl"], None, None)
+    context.systems = {**context.systems, "databases": databases}
+    result = check_by_id("databases-can-be-read").run(context)
+    assert (result.verdict, stderr in result.message, result.fix.startswith(remedy)) == ("block", True, True), result
 
 
 @pytest.mark.parametrize(("rows", "has_arrived", "verdict"), [(900, False, "ok"), (0, False, "warn"), (0, True, "skip")])

@@ -1,6 +1,7 @@
 """Homes without any special trait."""
 
 from tests.homes.remedies import blocks
+from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, workload
 
 NOTES = [manifest("Namespace//notes"), workload("Deployment/notes/notes")]
@@ -31,3 +32,10 @@ def test_init_container_and_sidecar_block_nothing(load):
     home = load("three-machines", "init-containers")
     home.init()
     assert blocks(home) == set()
+
+
+def test_command_that_confirms_the_clusters_keeps_the_wanted_state(load):
+    home = load("one-machine", *NOTES, talos=fresh_talos())
+    home.init()
+    printed = home.migrate("advance", "app", "notes", "--to", "prepared")
+    assert "migrate advance app notes --to prepared --confirm" in printed.text

@@ -36,7 +36,7 @@ from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.tasks import ADOPTED, GIT_TAKES_OVER, NOWHERE, REFRESH, REFRESH_TASK, ROLLING
 from portkey_migrate.core.ports import Clock, Ports
-from portkey_migrate.core.text import listed
+from portkey_migrate.core.text import listed, shell_word
 from portkey_migrate.journal import formats, hmac_keys, outages, seal, state_files
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.moves.earlier_releases.older_moves import add_rollback_recipes
@@ -110,7 +110,7 @@ class Session:
     command: CommandState
 
     def advance(self, subject: str | None, to: str | None = None) -> Outcome:
-        self._doing(f"advance {arguments(subject or '')}".strip())
+        self._doing(f"advance {arguments(subject or '')}".strip(), to)
         refuse_unrestored(self.journal, subject)
         refuse_after_finish(self.journal, "be advanced")
         refuse_during_restore(self.journal)
@@ -135,7 +135,7 @@ class Session:
         return replace(outcome, lines=(*outcome.lines, "Now write Talos' folder, and commit and push it: migrate git"))
 
     def rollback(self, subject: str, to: str | None = None) -> Outcome:
-        self._doing(f"rollback {arguments(subject)}")
+        self._doing(f"rollback {arguments(subject)}", to)
         refuse_during_restore(self.journal)
         refuse_unrestored(self.journal, subject)
         refuse_after_finish(self.journal, "be rolled back")
@@ -273,9 +273,9 @@ class Session:
                 other_migrations.watcher(self.journal, self.connections.ports.clock, other_migrations.refuse)(connected)
         return outcome
 
-    def _doing(self, what: str) -> None:
+    def _doing(self, what: str, to: str | None = None) -> None:
         """Records the command for an operator who finds the lock held, since the checks before a move may take minutes."""
-        self.command.words = what
+        self.command.words = f"{what} --to {shell_word(to)}" if to else what
         self.journal.set_activity(what)
         self.journal.flush()
 

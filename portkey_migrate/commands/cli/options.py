@@ -58,7 +58,7 @@ def confirmations(command: Command) -> Command:
     """How questions are answered without a terminal. `-y` never answers one that needs a typed name."""
     command = click.option("--no-input", is_flag=True, help="Never ask. A question without an answer ends with exit status 2.")(command)
     command = click.option("--confirm", metavar="NAME", default="", help="Answers one question that asks for a typed name.")(command)
-    help_ = "Answers yes/no questions, such as the start of a downtime. Not questions that ask for a typed name."
+    help_ = "Answers yes/no questions, such as the start of a downtime. Not those for a typed name, or about your own work."
     return click.option("-y", "--yes", is_flag=True, help=help_)(command)
 
 

@@ -18,6 +18,7 @@ from portkey_migrate.core.model import Plan
 from portkey_migrate.core.model.findings import FINDINGS, Finding, Loss
 from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_EVENING, FOR_THE_QUESTION, LOSS, CheckResult, block
 from portkey_migrate.core.plan.secrets import hide
+from portkey_migrate.core.text import listed
 
 _PLAIN_YAML = re.compile(r"([\w./@:+-]*[\w/])?", re.ASCII)
 
@@ -52,8 +53,12 @@ def judged(plan: Plan, findings: Sequence[Finding], refusal: CheckResult, *, is_
     """What the plan makes of a refusal. `findings`: at least one, all of one name."""
     row = FINDINGS[findings[0].name]
     verdicts = {finding: judge(plan, finding, is_certain=is_certain) for finding in findings}
-    accepted = {str(_printable(finding)): refusal.message for finding, verdict in verdicts.items() if verdict == "accepted"}
-    result = refusal.changed(values={**refusal.values, ACCEPTED: accepted}) if accepted else refusal
+    covered = [_printable(finding) for finding, verdict in verdicts.items() if verdict == "accepted"]
+    result = refusal
+    if 0 < len(covered) < len(verdicts):  # the message names the other objects too
+        result = result.changed(message=f"{result.message} (the plan accepts only {listed([finding.object for finding in covered])})")
+    if covered:
+        result = result.changed(values={**result.values, ACCEPTED: dict.fromkeys(map(str, covered), result.message)})
     if blocking := [finding for finding, verdict in verdicts.items() if verdict == "block"]:
         lines = _how_to_accept(plan, blocking, has_remedy=bool(result.fixes)) if row.object is not None else []
         return result.changed(fix=[*result.fixes, *lines])

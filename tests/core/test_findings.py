@@ -42,6 +42,12 @@ def test_joined_refusal_has_its_remedy_once_and_a_line_for_each_open_object():
     assert [*result.values[ACCEPTED]] == ["app/wiki:images:a", "app/wiki:images:d"]
 
 
+def test_refusal_of_several_objects_says_which_are_accepted():
+    context = context_with("app/wiki:images:a", "app/wiki:images:c")
+    assert report(context, "images", ["a", "b"], "a and b are lost").message == "a and b are lost (the plan accepts only a)"
+    assert report(context, "images", ["a", "c"], "a and c are lost").message == "accepted by the plan: a and c are lost"
+
+
 def test_accepted_risk_stays_a_warning_and_is_in_the_question():
     result = report(context_with("app/wiki:backup:wiki/data"), "backup", ["wiki/data"], "it is old", "make one")
     assert (result.verdict, result.values[FOR_THE_QUESTION]) == ("warn", "Known risk: it is old.")

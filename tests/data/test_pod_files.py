@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from portkey_migrate.core.model.results import FOR_THE_QUESTION
+from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_QUESTION
 from portkey_migrate.core.ports import CommandResult
 from portkey_migrate.moves.registry import check_by_id
 from tests.support.speedtest import clusters, pod  # noqa: F401 - a fixture
@@ -103,7 +103,9 @@ def test_files_that_a_sidecar_fetches_are_no_data(look):
 
 @pytest.mark.parametrize(("entry", "verdict"), [("speedtest:/data", "ok"), ("speedtest:", "ok"), ("speedtest:/dat", "block"), ("b:/data", "block")])
 def test_plan_leaves_behind_one_folder_of_one_workload(look, entry, verdict):
-    assert look(listing(f"file 10 {LATER} /data/ids"), left=[entry]).verdict == verdict
+    result = look(listing(f"file 10 {LATER} /data/ids"), left=[entry])
+    assert result.verdict == verdict
+    assert [*result.values.get(ACCEPTED, ())] == (["leave-behind: speedtest/speedtest:/data"] if verdict == "ok" else [])
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from portkey_migrate.core.text import count, listed
 
 # ---- causes ----
 
-_FIX_LABELS = {"tool": "with a migrate command", "commit": "with a commit", "hand": "by hand", "look": "without a known fix"}
+_FIX_LABELS = {"tool": "with a migrate command", "commit": "in a file", "hand": "by hand", "look": "without a known fix"}
 
 
 class Cause(NamedTuple):
@@ -92,6 +92,7 @@ class Preflight(NamedTuple):
     lint: Faults | None = None  # for the whole plan: what `migrate lint` finds, and no check says
     doctor: Doctor | None = None  # the same for `migrate doctor`
     acceptances: Sequence[Acceptance] = ()  # those of the subject, or all
+    is_finished: bool = False  # the migration
 
     @property
     def blocked_by(self) -> list[str]:
@@ -178,6 +179,8 @@ class Preflight(NamedTuple):
                 *(Command(cause.fix, "fixes it", "Next:" if n == 0 else "or:  ") for n, cause in enumerate(with_command)),
                 Command(f"migrate preflight {typed}".strip(), "runs the checks again", "then:" if with_command else "Next:"),
             ]
+        if self.is_finished:
+            return [*out, Line("the migration is finished, so no move is left", prefix="✔ "), Command("migrate status")]
         hints = [str(hint) for refusal in self._refusals.values() for hint in refusal.hints]
         warnings = self.warned_by if wide else _same_warnings_together([record for record in self.results if record.result.verdict == "warn"])
         number = len(warnings)
@@ -198,7 +201,7 @@ class Preflight(NamedTuple):
         by_message = grouped((why, line) for line, why in self._accepted.items())
         for why, lines in sorted(by_message.items(), key=lambda group: not group[0]):
             out += [Line(line, prefix="· ") for line in lines]
-            out += [Line(why, indent=4, prefix=" " * 4)] if why else []
+            out.append(Line(why or "no check of this run has found that", indent=4, prefix=" " * 4))
         return [Line("Accepted by the plan:", strong=True), *out, Line()] if out else []
 
     def _plan_and_computer(self, *, wide: bool) -> list[Block]:

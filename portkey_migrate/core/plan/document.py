@@ -23,6 +23,8 @@ Loc = Sequence[str | int]
 KEY = "[key]"  # pydantic ends a location with it if the key is wrong and not its value
 _MAX_DEPTH = 20
 _MAX_SIZE = 4 * MIB  # parsing needs about 100 times the size of a file in memory
+#: What libyaml says if a line is indented less than its predecessor, and not as an earlier key or entry.
+_WRONG_LEVEL = ("did not find expected key", "did not find expected '-' indicator")
 _MERGE = "<<"  # https://yaml.org/type/merge.html
 _SECRET_FOUND = "a secret in plain text; remove it, and replace the secret if this file is in Git"  # noqa: S105 (a message)
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -160,7 +162,8 @@ class Document:
                 self._add_fault(key_node, loc, "a key should be text")
                 continue
             if key in made:
-                self._add_fault(key_node, (*loc, key), "duplicate key; remove one of them", repr(key))
+                remedy = "remove one of them" if type(value_node) is yaml.ScalarNode else "move its entries below the first one"
+                self._add_fault(key_node, (*loc, key), f"duplicate key; {remedy}", repr(key))
             made[key] = self._merge(node, value_node, loc) if key == _MERGE else self.convert(value_node, (*loc, key))
         return {**made.pop(_MERGE, {}), **made}
 
@@ -238,6 +241,8 @@ def _syntax_fault(file: str, text: str, error: yaml.YAMLError) -> Fault:
         problem = "the line is indented with a tab; use spaces"
     elif content.lstrip().startswith("```"):
         problem = "the line is a fence of Markdown; remove it"
+    elif problem in _WRONG_LEVEL and content.startswith(" ") and not content[: column - 1].strip():
+        problem = "the indentation of the line does not fit the lines above it"
     return Fault(file, line, column, "", f"invalid YAML: {problem}")
 
 

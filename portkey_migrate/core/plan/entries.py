@@ -327,7 +327,10 @@ def _known_loss(text: str) -> str:
 
 
 AcceptedLoss = Annotated[
-    str, _matches(r"(app|node|phase)/[^\s:]+:\S*[^\s:]", "should be a line such as app/NAME:LOSS:OBJECT"), AfterValidator(_known_loss)
+    str,
+    _matches(r"(?s)(?!\S+ - ).*", "the next line is indented more than this one; indent both alike"),
+    _matches(r"(app|node|phase)/[^\s:]+:\S*[^\s:]", "should be a line such as app/NAME:LOSS:OBJECT"),
+    AfterValidator(_known_loss),
 ]
 
 

@@ -13,6 +13,7 @@ from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.model import CLUSTERS, Plan
 from portkey_migrate.core.model.findings import NEWEST_EDITION, Finding
 from portkey_migrate.core.model.talos_settings import plan_problems, version_warning
+from portkey_migrate.core.plan.faults import did_you_mean
 from portkey_migrate.core.text import count
 
 Found = tuple[str, str, str]  # file and line, the phase or "", the message
@@ -55,6 +56,10 @@ def notes(plan: Plan) -> Iterator[str]:
     """Remarks that are no warnings, so that `--strict` goes on passing for the plan of an earlier release."""
     if 0 < plan.edition < NEWEST_EDITION:
         yield f"the plan has edition {plan.edition}, so newer findings do not block it. For these, set `edition: {NEWEST_EDITION}`"
+    subjects = plan.subjects()
+    for line in plan.acceptances:
+        if line.subject not in subjects:
+            yield f"`{line}` in `accept-losses` accepts nothing, because the plan has no {line.subject}{did_you_mean(line.subject, subjects)}"
 
 
 def _edition_is_known(plan: Plan) -> Iterator[Found]:

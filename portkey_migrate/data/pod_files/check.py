@@ -17,7 +17,7 @@ from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.hints import Fix, Fixes, file_lines
 from portkey_migrate.core.model import value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import ACCEPTED, FOR_THE_QUESTION, CheckResult, block, ok, warn
 from portkey_migrate.core.sizes import MIB, mebibytes
 from portkey_migrate.core.text import count, listed, shell_line
 from portkey_migrate.data.databases import database_scripts
@@ -98,6 +98,8 @@ def look_into_pods(context: Context, side: str) -> CheckResult:
     if not sentences:
         return ok(f"no data found outside of persistent volumes in {count(len(containers), 'container')}", cluster=side)
     values: dict[str, Any] = {FOR_THE_QUESTION: " ".join(f"{text[0].upper()}{text[1:]}." for text in sentences), "cluster": side}
+    if left:
+        values[ACCEPTED] = {f"leave-behind: {finding.entry}": "these files end with their Pod" for finding in left}
     message = "; ".join(sentences)
     return warn(message, decision.how_to_decide(ending.get("", ())), **values) if has_doubts else ok(message, **values)
 

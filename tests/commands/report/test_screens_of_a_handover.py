@@ -204,7 +204,7 @@ AS_FOUND = [
 def test_preflight_of_all_apps_begins_with_problems_of_the_data(width: int) -> None:
     """Failed checks are grouped by their fixes."""
     page = Preflight("every app", AS_FOUND)
-    assert preflight.summary_of_causes(AS_FOUND) == ["6 checks failed for 3 reasons. Fixes: 1 with a migrate command, 2 with a commit."]
+    assert preflight.summary_of_causes(AS_FOUND) == ["6 checks failed for 3 reasons. Fixes: 1 with a migrate command, 2 in a file."]
     check_golden(f"preflight-every-app-{width}.txt", formats.render(page, "table", Terminal(width)))
 
 

@@ -70,6 +70,8 @@ def test_finish_is_refused_until_all_apps_are_committed_and_continues_after_kill
         assert "beta" in (operator.state / "closing-report.md").read_text()
         assert not (operator.state / "undo").exists()
         assert "Next: migrate guard" in said(operator.run_command("status", "app", "beta"))
+        checked = operator.run_command("preflight")
+        assert (checked.code, "is finished" in said(checked), "migrate advance" in said(checked)) == (0, True, False), checked
         for argv, code in {("finish",): 0, ("guard",): 0, ("status",): 0, ("report",): 0, ("history",): 0, ("rollback", "all", "-y"): 3}.items():
             result = operator.run_command(*argv)
             assert result.code == code, result

@@ -26,7 +26,7 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
     Passed checks are only counted, and `-o wide` lists them.
     It changes no cluster and never waits for another command. Exit 3 if a check blocks the move.
     """
-    from portkey_migrate.commands.session import whole_preflight
+    from portkey_migrate.commands.session import end_of_k3s, whole_preflight
 
     wanted = run_command.known_subject(shared, subjects.parse(subject))
     with shared.view() as viewer:
@@ -38,12 +38,13 @@ def command(subject: tuple[str, ...], strict: bool, shared: run_command.SharedOp
         rules = viewer.rules(wanted) if wanted else {}
         without_target = (wanted is None or wanted.startswith("app/")) and not viewer.subjects.phase_context("K3s").has_target
         lacks_passphrase = wanted is None and viewer.lacks_passphrase()
+        is_finished = end_of_k3s.is_finished(viewer.subjects.journal)
         for refusal in filter(None, rules.values()):
             LabHints(shared.state_folder, viewer.connections).add_to_error(refusal)
     run_command.warn_unverified(shared.state_folder)
     down = list(journal_status.down_apps(shared.home, shared.state).values())
     page = Preflight(wanted or "every app", results, run_command.world_of(shared.state_folder), later, down, without_target, rules, lacks_passphrase)
-    printing.result(page._replace(lint=lint, doctor=doctor, acceptances=acceptances), shared.output)
+    printing.result(page._replace(lint=lint, doctor=doctor, acceptances=acceptances, is_finished=is_finished), shared.output)
     if page.blocked_by:
         return REFUSED
     return ONLY_WARNINGS if strict and page.warned_by else 0

@@ -1,0 +1,36 @@
+"""What a plain `migrate preflight` tells an owner about the computer, and about changes after a preparation."""
+
+from tests.e2e.operating import PLAN_NAME
+
+
+def test_missing_kubectl_and_late_cluster_ips_are_named_with_their_remedies(case, installed):
+    case.deploy("wiki.yaml")
+    case.init_as_written()
+    case.stop_users()
+    for stage in (lacks_kubectl, gets_cluster_ips_after_its_preparation):
+        stage(case, installed)
+
+
+def lacks_kubectl(case, installed):
+    path = case.environment["PATH"]
+    case.environment["PATH"] = str(installed)
+    output = case.migrate("preflight", status=3)
+    case.environment["PATH"] = path
+    assert "install kubectl on this computer" in output
+    assert "name a login" not in output
+    assert "kubectl is not installed" in output.partition("This computer and its access:")[2]
+
+
+def gets_cluster_ips_after_its_preparation(case, _installed):
+    case.migrate(f"advance app wiki --to prepared -y --confirm {PLAN_NAME}")
+    addresses = [case.source.get(f"/api/v1/namespaces/wiki/services/{name}")["spec"]["clusterIP"] for name in ("db", "wiki")]
+    for cluster in case.clusters:
+        cluster.kubectl("set", "env", "--namespace=wiki", "deployment/wiki", f"PEERS={' '.join(addresses)}")
+    case.source.kubectl("rollout", "status", "--namespace=wiki", "deployment/wiki")
+    assert case.blocking_checks("app wiki") == ["app-needs-no-cluster-ip"]
+
+    case.accept_losses("- app/wiki:cluster-ip:wiki/db")
+    refusal = case.migrate("preflight", status=3)
+    assert "(the plan accepts only wiki/db)" in refusal
+    case.accept_losses(refusal)
+    assert "app/wiki:cluster-ip:wiki/wiki" in case.migrate("preflight").partition("Accepted by the plan:")[2]

@@ -11,7 +11,8 @@ from portkey_migrate.commands.rehearsal import processes, run
 pytestmark = pytest.mark.world("fork")
 #: Each call extends the outage by up to 45 ms, each commit by a sync of the disk. Most calls poll two HTTP endpoints. The switch of a relay
 #: takes one commit for its template and one for each Pod. The polls vary by a few with the random delays of the lab.
-CALLS, COMMITS = 170, 21
+CALLS = 145
+COMMITS = 21
 
 
 def test_outage_has_few_api_calls_and_commits(home: Path, tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ def test_missing_kubectl_and_late_cluster_ips_are_named_with_their_remedies(case
     case.deploy("wiki.yaml")
     case.init_as_written()
     case.stop_users()
-    for stage in (lacks_kubectl, gets_cluster_ips_after_its_preparation):
-        stage(case, installed)
+    lacks_kubectl(case, installed)
+    gets_cluster_ips_after_its_preparation(case)
 
 
 def lacks_kubectl(case, installed):
@@ -21,14 +21,22 @@ def lacks_kubectl(case, installed):
     assert "kubectl is not installed" in output.partition("This computer and its access:")[2]
 
 
-def gets_cluster_ips_after_its_preparation(case, _installed):
+def set_peers_on_both_clusters(case, peers):
+    for cluster in case.clusters:
+        cluster.kubectl("set", "env", "--namespace=wiki", "deployment/wiki", f"PEERS={' '.join(peers)}")
+    case.source.kubectl("rollout", "status", "--namespace=wiki", "deployment/wiki")
+
+
+def gets_cluster_ips_after_its_preparation(case):
     case.migrate(f"advance app wiki --to prepared -y --confirm {PLAN_NAME}")
     addresses = [case.source.get(f"/api/v1/namespaces/wiki/services/{name}")["spec"]["clusterIP"] for name in ("db", "wiki")]
-    for cluster in case.clusters:
-        cluster.kubectl("set", "env", "--namespace=wiki", "deployment/wiki", f"PEERS={' '.join(addresses)}")
-    case.source.kubectl("rollout", "status", "--namespace=wiki", "deployment/wiki")
+    set_peers_on_both_clusters(case, addresses)
     assert case.blocking_checks("app wiki") == ["app-needs-no-cluster-ip"]
 
+    set_peers_on_both_clusters(case, ["db", "wiki"])  # the printed remedy
+    assert "app-needs-no-cluster-ip" not in case.migrate("preflight")
+
+    set_peers_on_both_clusters(case, addresses)
     case.accept_losses("- app/wiki:cluster-ip:wiki/db")
     refusal = case.migrate("preflight", status=3)
     assert "(the plan accepts only wiki/db)" in refusal

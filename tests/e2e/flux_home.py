@@ -18,11 +18,13 @@ class FluxHome(OwnClusters):
     """Talos has storage, a load balancer and Flux' controllers, but no ingress, source, key or variable."""
 
     apps = ("blog", "notes", "wiki")
+    components = ("coredns", "local-path")
+    chart_versions = VERSIONS
 
     def __init__(self, folder, installed, site, stack, *, talos_is_empty=False):
-        super().__init__(folder, installed, site, stack, ("coredns", "local-path"), talos_is_empty=talos_is_empty)
+        super().__init__(folder, installed, site, stack, self.components, talos_is_empty=talos_is_empty)
         self.charts = folder / "charts"
-        server = stack.enter_context(charts.serve(site, self.charts, VERSIONS, wiki=(REPOSITORY / "wiki-chart.tpl").read_text))
+        server = stack.enter_context(charts.serve(site, self.charts, self.chart_versions, wiki=(REPOSITORY / "wiki-chart.tpl").read_text))
         stack.callback(server.server_close)
         stack.callback(server.shutdown)
         for cluster in [self.source] if talos_is_empty else self.clusters:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -94,14 +95,18 @@ SERVERS = ("etcd", "kube-apiserver", "kube-controller-manager")
 
 #: The module in `go/` and the package of each program that shares a module with others. Any other module has the name of its program.
 SHARED_MODULES = {
+    "cert-manager-controller": ("secret-controllers", "./cert-manager"),
     "cilium-agent": ("cilium", "github.com/cilium/cilium/daemon"),
     "cilium-cni": ("cilium", "github.com/cilium/cilium/plugins/cilium-cni"),
     "cilium-dbg": ("cilium", "github.com/cilium/cilium/cilium-dbg"),
     "cilium-health-responder": ("cilium", "github.com/cilium/cilium/cilium-health/responder"),
     "cilium-operator-generic": ("cilium", "github.com/cilium/cilium/operator"),
+    "external-secrets": ("secret-controllers", "github.com/external-secrets/external-secrets"),
+    "kubeseal": ("secret-controllers", "github.com/bitnami/sealed-secrets/cmd/kubeseal"),
     "machined": ("talos", "github.com/siderolabs/talos/internal/app/machined"),
     "metallb-controller": ("metallb", "go.universe.tf/metallb/controller"),
     "metallb-speaker": ("metallb", "go.universe.tf/metallb/speaker"),
+    "sealed-secrets-controller": ("secret-controllers", "github.com/bitnami/sealed-secrets/cmd/controller"),
     "talos-init": ("talos-vm", "github.com/siderolabs/talos/internal/app/init"),
     "talos-installer": ("talos-vm", "github.com/siderolabs/talos/cmd/installer"),
     "talos-machined": ("talos-vm", "github.com/siderolabs/talos/internal/app/machined"),
@@ -115,13 +120,18 @@ BUILD_FLAGS = {
     "kine": (UNOPTIMISED, "-gcflags=modernc.org/...=-dwarf=false"),  # its SQLite is optimised, because each request to K3s uses it
     "kustomize-controller": (UNOPTIMISED,),
     "metallb": (UNOPTIMISED,),
+    "secret-controllers": (UNOPTIMISED,),
     "talos": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
     "talos-vm": (UNOPTIMISED, "-tags=tcell_minimal,grpcnotrace"),
 }
+GO = "https://go.dev/doc/install (1.26.8 or newer)"
+#: go.sum has no line for a module that a folder replaces.
+EXTERNAL_SECRETS_SUM = "h1:iNY+gIgSyL5higXTfnz+hdPCaiB/43UiHLqE7HBpj68="
 #: Only the virtual machine needs these, and it runs only for a release.
 VM_PROGRAMS = ("talos-init", "talos-installer", "talos-machined")
 #: The module of a program, and those of its files and folders that are installed beside the program, by the names that they get there.
 RELEASES = {
+    "cert-manager-controller": ("github.com/cert-manager/cert-manager", {"chart": "deploy/charts/cert-manager"}),
     "cilium-agent": (
         "github.com/cilium/cilium",
         {
@@ -133,7 +143,9 @@ RELEASES = {
         },
     ),
     "cloudnative-pg": ("github.com/cloudnative-pg/cloudnative-pg", {"release.yaml": "releases/cnpg-{version}.yaml"}),
+    "external-secrets": ("github.com/external-secrets/external-secrets", {"chart": "deploy/charts/external-secrets", "crds": "config/crds/bases"}),
     "metallb-controller": ("go.universe.tf/metallb", {"release.yaml": "config/manifests/metallb-native.yaml"}),
+    "sealed-secrets-controller": ("github.com/bitnami/sealed-secrets", {"chart": "helm/sealed-secrets"}),
 }
 
 
@@ -171,7 +183,7 @@ def go_programs() -> dict[str, Path]:
 
 
 def _go_folder(name: str) -> Path:
-    return CACHE / f"{name}-{_digest(file.read_bytes() for file in sorted(go_programs()[name].iterdir()) if file.is_file())}"
+    return CACHE / f"{name}-{_digest(file.read_bytes() for file in sorted(go_programs()[name].rglob('*')) if file.is_file())}"
 
 
 def _dependencies() -> list[str]:
@@ -241,21 +253,44 @@ def _package(name: str) -> str:
     return tool[1] if tool else "."
 
 
-def _build(name: str) -> None:
-    module = go_programs()[name]
-    command = ["go", "build", "-buildvcs=false", "-trimpath", "-mod=readonly", "-ldflags=-s -w", *BUILD_FLAGS.get(module.name, ())]
+def _add_external_secrets(module: Path) -> None:
+    """External Secrets is built from a copy without its webhooks and its cloud providers. go.mod names that folder."""
+    [wanted] = re.findall(r"github.com/external-secrets/external-secrets v\S+", (module / "go.mod").read_text())
+    download = ["go", "mod", "download", "-json", wanted.replace(" ", "@")]
+    _run(download, GO, cwd=module.parent)
+    source = json.loads(subprocess.run(download, cwd=module.parent, capture_output=True, text=True, check=True).stdout)
+    if source["Sum"] != EXTERNAL_SECRETS_SUM:
+        raise Missing(f"The download of {wanted} has the checksum {source['Sum']}, and not {EXTERNAL_SECRETS_SUM}.")
+    copy = shutil.copytree(source["Dir"], module / "external-secrets", copy_function=shutil.copyfile)
+    (copy / "go.mod").write_text("module github.com/external-secrets/external-secrets\n\ngo 1.24\n")
+    for webhook in (*copy.glob("apis/externalsecrets/*/*_webhook.go"), copy / "cmd/controller/webhook.go"):
+        webhook.unlink()  # they need an older controller-runtime
+    for register in copy.glob("pkg/*/register/register.go"):
+        register.write_text(re.sub(r'\t_ "\S+/(?!fake"|kubernetes"|password"|uuid")\w+"\n', "", register.read_text()))
 
-    def build(folder: Path) -> None:
+
+def _build(name: str) -> None:
+    original = go_programs()[name]
+    command = ["go", "build", "-buildvcs=false", "-trimpath", "-mod=readonly", "-ldflags=-s -w", *BUILD_FLAGS.get(original.name, ())]
+
+    def build_in_a_copy(folder: Path) -> None:
+        with tempfile.TemporaryDirectory() as parent:
+            module = shutil.copytree(original, Path(parent, original.name))
+            if original.name == "secret-controllers":
+                _add_external_secrets(module)
+            build(module, folder)
+
+    def build(module: Path, folder: Path) -> None:
         arguments = ["-o", str(folder / name), _package(name)]
-        _run([*command, *arguments], "https://go.dev/doc/install (1.25 or newer)", cwd=module, CGO_ENABLED="0", GOWORK="off")
+        _run([*command, *arguments], GO, cwd=module, CGO_ENABLED="0", GOWORK="off")
         if name in RELEASES:
             listing = ["go", "list", "-m", "-f", "{{.Dir}} {{.Version}}", RELEASES[name][0]]
             source, _, version = subprocess.run(listing, cwd=module, capture_output=True, text=True, check=True).stdout.strip().rpartition(" v")
             for new_name, path in RELEASES[name][1].items():
-                original = Path(source, path.format(version=version))
-                (shutil.copytree if original.is_dir() else shutil.copyfile)(original, folder / new_name)
+                released = Path(source, path.format(version=version))
+                (shutil.copytree if released.is_dir() else shutil.copyfile)(released, folder / new_name)
 
-    _install_once(_go_folder(name), f"{name} from its Go module", build)
+    _install_once(_go_folder(name), f"{name} from its Go module", build_in_a_copy)
 
 
 def _install_debian_packages(packages: Iterable[str]) -> None:

@@ -2,7 +2,7 @@
 
 Traefik, local-path-provisioner, Flux and Argo CD have the manifests in `platform/`. Cilium cannot load its programs in the
 user namespace of a Talos node, so its chart has kube-proxy and the definitions that the plan needs.
-The charts of cert-manager, metrics-server and VolSync have a Pod that does nothing.
+The charts of cert-manager, metrics-server and VolSync have a Pod that does nothing. The versions of `secret_controllers.py` are the real charts.
 """
 
 import json
@@ -13,7 +13,7 @@ from string import Template
 import yaml
 
 from tests.e2e import programs
-from tests.e2e.site import platforms
+from tests.e2e.site import platforms, secret_controllers
 from tests.e2e.site.network import COMPUTER, run
 
 PORT = 8879
@@ -53,7 +53,7 @@ def _traefik():
 
 def _cert_manager():
     """`migrate` knows a product by the name of its image."""
-    return IDLE_DEPLOYMENT.replace("registry.k8s.io/pause:3.10", "quay.io/jetstack/cert-manager-controller:{{ .Chart.Version }}")
+    return IDLE_DEPLOYMENT.replace("registry.k8s.io/pause:3.10", "quay.io/jetstack/cert-manager-idle:{{ .Chart.Version }}")
 
 
 def cilium_definitions():
@@ -112,14 +112,21 @@ def package(folder, versions, **own_templates):
     """Adds each chart to the repository in the folder, in the version that `versions` has for its name."""
     helm = partial(run, programs.find("helm"), env={"HOME": str(folder)}, cwd=folder)
     for name, version in versions.items():
-        files = {
-            "Chart.yaml": json.dumps({"apiVersion": "v2", "name": name, "version": version}),
-            "templates/all.yaml": (TEMPLATES | own_templates)[name](),
-        }
-        if name in DEFINED:
-            files["crds/all.yaml"] = yaml.safe_dump_all(definition for component in DEFINED[name] for definition in platforms.definitions(component))
-        for path, text in files.items():
-            (folder / name / path).parent.mkdir(parents=True, exist_ok=True)
-            (folder / name / path).write_text(text)
+        if secret_controllers.VERSIONS.get(name) == version:
+            secret_controllers.write_chart(name, folder / name)
+        else:
+            _write_chart(folder, name, version, (TEMPLATES | own_templates)[name]())
         helm("package", name)
     helm("repo", "index", ".", "--url", URL)
+
+
+def _write_chart(folder, name, version, template):
+    files = {
+        "Chart.yaml": json.dumps({"apiVersion": "v2", "name": name, "version": version}),
+        "templates/all.yaml": template,
+    }
+    if name in DEFINED:
+        files["crds/all.yaml"] = yaml.safe_dump_all(definition for component in DEFINED[name] for definition in platforms.definitions(component))
+    for path, text in files.items():
+        (folder / name / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name / path).write_text(text)

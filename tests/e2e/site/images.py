@@ -259,6 +259,19 @@ def _cilium_image(_name):
     return manifest([debian(), layer.store()], GO_VARIABLES)
 
 
+def _sealed_secrets_image(name):
+    """Without optimisation, a key of the usual size takes long."""
+    layer = Layer()
+    layer.copy(programs.find(name), to="usr/local/bin/controller")
+    return manifest([busybox(), layer.store()], ["SEALED_SECRETS_KEY_SIZE=2048", *GO_VARIABLES], Entrypoint=["controller"], User="1001")
+
+
+def _secret_controller_image(name):
+    layer = Layer()
+    layer.copy(programs.find(name), to=f"usr/bin/{name}")
+    return manifest([busybox(), layer.store()], GO_VARIABLES, Entrypoint=[f"/usr/bin/{name}"], User="1000")
+
+
 def _image_with_volume(_name):
     layer = Layer()
     layer.add("srv/data/example.db", b"of the image\n")
@@ -273,6 +286,8 @@ RECIPES = {
     "haproxy": _haproxy_image,
     "postgres": _postgres_image,
     "mariadb": _mariadb_image,
+    "sealed-secrets-controller": _sealed_secrets_image,
+    **dict.fromkeys(("cert-manager-controller", "external-secrets"), _secret_controller_image),
     "cloudnative-pg": _cloudnative_pg_image,
     "mirrored-coredns": lambda _name: _program_image("coredns"),
     "coredns": _coredns_image,

@@ -19,7 +19,7 @@ target:
   uid: pending # the journal stores it when you confirm the clusters
   vip: 192.168.0.99 # must differ from the address of K3s
   takes-over-vip: 192.168.0.100 # `migrate finish` adds the address of K3s to the control planes
-  pods: 10.44.0.0/16 # must differ from K3s; it cannot be changed after the bootstrap
+  pods: 10.44.0.0/16 # that of K3s overlaps its Services; it cannot be changed after the bootstrap
   services: 10.43.0.0/16
   talos: v1.14.1
   kubernetes: v1.35.0

@@ -47,8 +47,8 @@ class Migration(ABC):
         """The newest result with which an entry check has passed."""
 
     @abstractmethod
-    def sent_rows(self) -> Sequence[Any]:
-        """The journal's attempted rows of all subjects, the oldest first."""
+    def sent_rows(self, kind: str = "") -> Sequence[Any]:
+        """The journal's attempted rows of all subjects, or of those of one kind, the oldest first."""
 
     @abstractmethod
     def stranded(self) -> Mapping[str, str]:
@@ -115,7 +115,7 @@ class NothingBegun(Migration):
     def passed_entry_check(self, subject: str, check: str) -> CheckResult | None:
         return None
 
-    def sent_rows(self) -> Sequence[Any]:
+    def sent_rows(self, kind: str = "") -> Sequence[Any]:
         return ()
 
     def stranded(self) -> Mapping[str, str]:

@@ -40,6 +40,7 @@ class Method:
     rollback_checks: tuple[str, ...] = ()  # checks that must pass before a rollback begins
     #: Of a task: checks whether its result is still valid. If one fails, the task can be done again.
     expiry_checks: tuple[str, ...] = ()
+    follows_k3s: bool = False  # of a task: it copies what K3s has now, and runs again before an app moves if K3s has more
     needs_k3s: bool = False  # of a task: its result cannot be renewed after K3s has ended
     expires_after: float = 0.0  # of a task: seconds after which its result is too old, and the task can be done again. 0: never
     next: Mapping[str, str] = field(default_factory=dict)  # gate → what the next `migrate advance` does, for the operator
@@ -50,6 +51,11 @@ class Method:
     connects: bool = True  # False: it needs no connection to the clusters
     rolls_back: bool = True  # False: if it fails, it is not rolled back automatically but waits for the operator
     strategy: str = ROLLING
+
+    @property
+    def ages(self) -> bool:
+        """Of a task: whether time alone can spoil its result."""
+        return bool(self.expires_after or self.expiry_checks) and not self.follows_k3s
 
 
 def nothing_to_undo(task: object, inventory: object) -> Recipe:

@@ -201,6 +201,10 @@ class Step(_Dataclass):
         """The recorded undo, with what can only be decided at the time of the rollback in its `sent_only`."""
         return undo
 
+    def delete_to_send(self, undo: Change, observed: Observation) -> Change:
+        """The same for an undo that deletes, which has the uid of its object by now."""
+        return undo
+
     def seconds_to_verify(self, context: Context) -> float:
         """`timeout`, unless the object itself says how long its controller may take."""
         return self.timeout

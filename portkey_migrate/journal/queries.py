@@ -138,9 +138,9 @@ class Queries:
         with self._read() as db:
             return list(db.scalars(statements.SUBJECTS_WITHOUT_RECIPE))
 
-    def sent_rows(self) -> list[Row]:
-        """The attempted rows of all subjects, the oldest first."""
-        moves = sorted(move.id for known in self.subjects() for move in self.transitions(known.id))
+    def sent_rows(self, kind: str = "") -> list[Row]:
+        """The attempted rows of all subjects, or of those of one kind, the oldest first."""
+        moves = sorted(move.id for known in self.subjects() if kind in ("", known.kind) for move in self.transitions(known.id))
         return [row for move in moves for row in self.rows(move) if row.attempt]
 
     def started_rows(self, subject_id: str, back_to: str, states: tuple[str, ...]) -> list[tuple[Transition, Row]]:

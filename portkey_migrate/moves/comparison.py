@@ -8,14 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
 from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
+from portkey_migrate.apps.secrets.writers import BY_HAND, CERT_MANAGER, Values, is_credential, values_of, writer_of
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off, stopped_fields
 from portkey_migrate.core.model import CLUSTERS, matches
 from portkey_migrate.core.model.changes import ObjectKey
@@ -29,9 +28,6 @@ if TYPE_CHECKING:
 
 SAME_ON_K3S = "Make the same change on K3s first"
 _SHOWN_FIELDS = 8
-#: Annotations of controllers that write an object without owning it.
-_WRITERS = ("cert-manager.io/", "reconcile.external-secrets.io/", "objectset.rio.cattle.io/", "reflector.v1.k8s.emberstack.com/reflects")
-_RENEWED_TYPES, _RENEWED_KEYS = (ACCOUNT_TOKEN, "kubernetes.io/tls", "kubernetes.io/dockerconfigjson"), {"ca.crt", "ca.key", "tls.crt", "tls.key"}
 
 
 class Difference(NamedTuple):
@@ -165,7 +161,10 @@ class _Comparison:
         changed = f"{key} was changed on Talos{self._differing_fields(key)}"
         old, new = (app.objects(key.kind)[key] for app in self.apps)
         can_i, assignment = kube_of(self.context, "source").can_i, read_assignment(self.context, self.context.app)
-        if self._has_controller(key):
+        if key.kind == "Secret" and (values_of(old, self.context) is Values.KEPT or (writer_of(old) is CERT_MANAGER and not is_credential(old))):
+            obstacle = "each cluster generates its own"
+            remedy = "Give K3s its values and annotations first (docs/reference/secrets.md)"
+        elif self._has_controller(key):
             obstacle, remedy = "a controller writes it", "Change it first where the controller on K3s reads it"
         elif deployers := key in assignment.objects and assignment.deployers.of(key):
             obstacle, remedy = f"{deployers[0].kind} {deployers[0].name} deploys it", f"{SAME_ON_K3S}, and in Git or its values if they lack it"
@@ -183,14 +182,13 @@ class _Comparison:
         return Difference(f"{changed}, but {obstacle}", ("target",), "" if self._is_renewed(key) else remedy)
 
     def _has_controller(self, key: ObjectKey) -> bool:
-        both = [found for app in self.apps if (found := app.objects(key.kind).get(key))]
-        is_marked = any(annotation.startswith(_WRITERS) for found in both for annotation in annotations_of(found))
-        return is_marked or any(found["metadata"].get("ownerReferences") or found.get("type") == ACCOUNT_TOKEN for found in both)
+        return any(writer_of(found) is not BY_HAND for app in self.apps if (found := app.objects(key.kind).get(key)))
 
     def _is_renewed(self, key: ObjectKey) -> bool:
-        """Whether it is a certificate or a token, on which no data depends."""
+        """Whether no data depends on it. The owner can renew a certificate or a token by hand too."""
         found = self.target.objects(key.kind).get(key) or self.source.objects(key.kind)[key]
-        return found.get("type") in _RENEWED_TYPES or {*(found.get("data") or [""])} <= _RENEWED_KEYS
+        is_bundle = key.kind == "ConfigMap" and [*(found.get("data") or ())] == ["ca.crt"]
+        return is_bundle or is_credential(found) or (key.kind == "Secret" and values_of(found, self.context) is Values.RENEWED)
 
 
 def _named(sides: tuple[str, ...] | list[str]) -> str:

@@ -16,8 +16,9 @@ from portkey_migrate.apps.local_time.copies import with_time_zone
 from portkey_migrate.apps.network.route_addresses import controller_address
 from portkey_migrate.apps.nodes.machine_data import HOST_PATHS
 from portkey_migrate.apps.objects.arrival import with_arrival
-from portkey_migrate.apps.objects.secrets import required_secrets
+from portkey_migrate.apps.objects.health import healthy_objects
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.secrets.discovery import generated_secrets, required_secrets
 from portkey_migrate.apps.workloads.members import Workload, claims_of, members_of, read_workloads, with_operators
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import is_off
@@ -47,7 +48,10 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
     assigned, workloads = assignment.apps[app.name], read_workloads(app, assignment)
     hosts = read_hosts(app, assignment, workloads, context)
     tls = {(host.namespace, host.tls_secret) for host in hosts}
-    secrets = {(one.namespace, name) for one in workloads for name in required_secrets(one, assignment)}
+    route_namespaces = _other_namespaces(assigned, assignment)
+    generated = [key for key in generated_secrets(assigned, assignment) if key.namespace in (*assigned.namespaces, *route_namespaces)]
+    required = [key for workload in workloads for key in required_secrets(workload, assignment)]
+    secrets = {(key.namespace, key.name) for key in (*required, *generated)}
     inventory = AppInventory(
         applications=_applications(app, assignment),
         members=members_of(workloads),
@@ -63,7 +67,8 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         shared=tuple(map(str, assigned.shared)),
         open_ports=read_open_ports(app, assignment, workloads, context),
         network_needs=read_network_needs(assigned, assignment, context),
-        route_namespaces=_other_namespaces(assigned, assignment),
+        route_namespaces=route_namespaces,
+        generated=tuple(f"{key.namespace}/{key.name}" for key in generated),
         traffic=BY_RELAYS,
         relays=read_relays(workloads, assignment) if app.strategy == ROLLING else (),
         **read_data(app, assignment, workloads, context, data),
@@ -77,6 +82,7 @@ def read_inventory(app: App, context: Context, data: str) -> AppInventory:
         inventory = inventory if app.installed else replace(inventory, objects=target.gitops.objects(inventory, context))
         inventory = with_arrival(replace(inventory, gitops_needs=target.gitops.needs(inventory, context)), assignment.objects)
         inventory = with_time_zone(inventory, assignment, context)
+        inventory = replace(inventory, healthy=healthy_objects(assigned, inventory.objects, assignment.objects))
         return replace(inventory, shared_deployers=source.gitops.shared_deployers(inventory, context))
     except Blocked as error:
         refuse(app, error.what, error.advice)

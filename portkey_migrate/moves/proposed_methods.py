@@ -145,6 +145,7 @@ class _Proposer:
             *("only one cluster can have its device" for program in programs if has_portable_device(program.pods, program.entries)),
             *(why if program is programs[0] else f"container {program.name}: {why}" for program in programs if (why := why_single(program))),
             *(f"its Job {job.name} would run on both clusters" for job in jobs),
+            *(f"{key.name} accepts only the tokens of its own cluster" for key in app.workloads if self._assignment.token_logins.get(key)),
             *(["it runs at fixed times"] if all(workload.kind == "CronJob" for workload in app.workloads) else []),
             *(f"Kubernetes never runs its {key.kind} {key.name} twice" for key in app.workloads if _runs_alone(key, self._assignment)),
         ]

@@ -17,9 +17,11 @@ from portkey_migrate.apps.gitops.flux import root as flux_root
 from portkey_migrate.apps.gitops.flux import steps as flux_steps
 from portkey_migrate.apps.local_time import check as local_time_check
 from portkey_migrate.apps.local_time import copies as local_time_copies
-from portkey_migrate.apps.objects import carrying, changes, copying, namespace, secrets, state, temporary
-from portkey_migrate.apps.platform import carried, custom_dns, identity, seed
+from portkey_migrate.apps.objects import carrying, changes, copying, health, namespace, state, temporary
+from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, sealing_keys, seed
 from portkey_migrate.apps.platform import installation as platform_installation
+from portkey_migrate.apps.secrets import checks as secrets_checks
+from portkey_migrate.apps.secrets import steps as secrets_steps
 from portkey_migrate.apps.storage import volsync
 from portkey_migrate.apps.workloads import (
     admission,
@@ -33,6 +35,7 @@ from portkey_migrate.apps.workloads import (
     scaling,
     start_obstacles,
     sysctls,
+    token_reviews,
 )
 from portkey_migrate.core.checks import CheckDefinition
 from portkey_migrate.core.errors import UnknownName
@@ -71,12 +74,12 @@ from portkey_migrate.moves.rollback import checks as rollback_checks
 from portkey_migrate.moves.trial import exports as trial_exports
 from portkey_migrate.moves.trial import steps as trial_steps
 from portkey_migrate.moves.trial import volumes as trial_volumes
-from portkey_migrate.traffic import dns, external_dns, home_dns, name_servers, network_needs, own_connection, policies_on_talos, routes
+from portkey_migrate.traffic import dns, external_dns, home_dns, name_servers, network_needs, own_connection, policies_on_talos, routes, tunnels
 from portkey_migrate.traffic.addresses import checks as addresses_checks
 from portkey_migrate.traffic.addresses import ingress_address, kept, sharing
 from portkey_migrate.traffic.addresses import steps as addresses_steps
 from portkey_migrate.traffic.answers import checks as answers_checks
-from portkey_migrate.traffic.answers import trusted_proxies
+from portkey_migrate.traffic.answers import named_networks
 from portkey_migrate.traffic.earlier_releases import calls, ingress_nginx, traefik
 from portkey_migrate.traffic.earlier_releases import checks as earlier_releases_checks
 from portkey_migrate.traffic.refresh import steps as refresh_steps
@@ -90,15 +93,15 @@ from portkey_migrate.traffic.udp import steps as udp_steps
 #: The files that define steps or checks. tests/architecture/test_registries.py names a file that is missing here.
 MODULES = (
     # apps
-    fence, images, carrying, state, changes, copying, namespace, secrets, temporary, argocd, argocd_checks, identity, platform_installation, seed,
+    fence, images, carrying, state, changes, copying, namespace, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
-    after_start,
+    after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,
     network_needs, beside_apps, relays_checks, entrance, policies, relays_steps, routes, stand_ins_checks, stand_ins_steps, refresh_steps,
-    selections, waiting, ingress_switch, open_connections, trusted_proxies, policies_on_talos,
-    udp_steps, sharing, name_servers, own_connection, kept, home_dns,
+    selections, waiting, ingress_switch, open_connections, named_networks, policies_on_talos,
+    udp_steps, sharing, name_servers, own_connection, kept, home_dns, tunnels,
     # data
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     inner_folders, fresh_backups,

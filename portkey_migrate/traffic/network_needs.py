@@ -7,10 +7,15 @@ from ipaddress import IPv4Network
 from typing import Any, cast
 
 from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.network.cluster_networks import FIXED_PLACES, services_of
+from portkey_migrate.apps.network.network_policies import peers
+from portkey_migrate.apps.objects.cluster_ips import is_free_on_talos
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.named_addresses import networks_in
+from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.cluster.workloads import containers_of, is_off, pod_spec
 from portkey_migrate.core.findings import report
 from portkey_migrate.core.groups import grouped
@@ -23,7 +28,6 @@ from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
 from portkey_migrate.traffic.addresses.pools import ipv4_network
-from portkey_migrate.traffic.answers.trusted_proxies import networks_of_talos, pod_network
 
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
 #: Kubernetes gives the first 256 addresses of a large range only to Services that ask for them (facts/kubernetes#fixed-cluster-ips).
@@ -31,21 +35,15 @@ _FIXED_BAND = 24
 
 
 def read_network_needs(assigned: AssignedApp, assignment: Assignment, context: Context) -> NetworkNeeds:
-    """Settings are searched in the programs, the DNS settings and the ConfigMaps of the app, and not in its volumes."""
     own = [key for key in (*assigned.of_kind("Service"), *assigned.created) if key.kind == "Service"]
     called = {key for workload in assigned.workloads for key in assignment.calls_of(workload) if assignment.places[key].assignment != "platform"}
-    named = set(networks_in("\n".join(_settings(assigned, assignment))))
+    named = networks_in_objects(assigned, assignment)
     services = context.remembered("Services by cluster IP", lambda: _by_cluster_ip(assignment))
-    of_pods = [network for node in assignment.index.of_kind("Node") if (network := _network(assignment.objects[node], "spec.podCIDR"))]
     cluster_ips = {str(network.network_address) for network in named if network.num_addresses == 1} | set(_fixed(own, assignment))
-    # A route to everywhere says nothing about peers. The other private networks are kept, because one of them may be that of Talos.
-    private = sorted(network for network in named if network.prefixlen and network.is_private)
-    has_pods = any(network.overlaps(pods) for network in private for pods in of_pods)
     return NetworkNeeds(
         udp_services=_without_tcp(own, assignment),
         udp_calls=_without_tcp(sorted(called.difference(own)), assignment),
         cluster_ips={address: services[address] for address in sorted(cluster_ips) if address in services},
-        pod_networks=tuple(str(network) for network in private if has_pods and not network.is_loopback),
         callers=_callers(own, assigned, context.remembered("callers by Service", lambda: _callers_by_service(assignment))),
     )
 
@@ -59,6 +57,11 @@ def _callers_by_service(assignment: Assignment) -> dict[ObjectKey, list[ObjectKe
     return grouped((service, workload) for workload in assignment.index.workloads for service in assignment.calls_of(workload))
 
 
+def networks_in_objects(assigned: AssignedApp, assignment: Assignment) -> list[IPv4Network]:
+    """The addresses and networks that the objects of an app name. A route to everywhere says nothing about peers."""
+    return sorted({network for network in networks_in("\n".join(_settings(assigned, assignment))) if network.prefixlen})
+
+
 def _settings(assigned: AssignedApp, assignment: Assignment) -> Iterator[str]:
     for workload in assigned.workloads:
         for pods in assignment.pods_of(workload):
@@ -67,6 +70,13 @@ def _settings(assigned: AssignedApp, assignment: Assignment) -> Iterator[str]:
         yield from program.texts
     for key in assigned.of_kind("ConfigMap"):  # also those that it reads from the API server
         yield from map(str, (assignment.objects[key].get("data") or {}).values())
+    for key in (key for key in (*assigned.owned, *assigned.shared) if "Middleware" in key.kind or key.kind == "Ingress"):  # allow lists
+        yield str([assignment.objects[key].get("spec"), annotations_of(assignment.objects[key])])
+    for key in assignment.external.keys.intersection(assigned.of_kind("Service")):
+        yield from assignment.external.destinations(key)
+    for key in assigned.of_kind("NetworkPolicy"):  # `target-enforces-policies` compares what whole networks admit
+        blocks = networks_in(str([peer.get("ipBlock") for peer in peers(assignment.objects[key])]))
+        yield from (str(block) for block in blocks if block.num_addresses == 1)
 
 
 def _by_cluster_ip(assignment: Assignment) -> dict[str, str]:
@@ -97,6 +107,7 @@ def _network(manifest: Mapping[str, Any] | None, path: str) -> IPv4Network | Non
 
 _REAL_CASE = "test_addresses.py::test_preflight_names_what_keeps_an_app_from_its_users"
 _LOSSES_CASE = "test_home_dns.py::test_what_cannot_be_forwarded_blocks_until_the_plan_accepts_it"
+_OTHER_NETWORKS = "test_other_networks.py::test_settings_that_name_the_networks_of_k3s"
 _CONNECTIONS = "facts/kubernetes#connections-between-clusters"
 
 
@@ -158,7 +169,7 @@ def _stays_on_k3s(key: ObjectKey, assignment: Assignment, context: Context) -> b
 
 @check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources=_CONNECTIONS)
 def app_needs_no_peer_address(context: Context) -> CheckResult:
-    """Nothing shows that the app reads the address of its peer, which is another one behind a relay, and in another network on Talos."""
+    """Nothing shows that the app reads the address of its peer, which is another one behind a relay."""
     inventory = inventory_of(context)
     problems = []
     local = dict.fromkeys(f"{port.namespace}/{port.service}" for port in inventory.open_ports if port.is_local and not port.moves)
@@ -167,22 +178,17 @@ def app_needs_no_peer_address(context: Context) -> CheckResult:
         problems.append(report(context, "client-address", local, f"{what}, and cannot admit or ban them by theirs"))
     if inventory.strategy != ROLLING and (risk := dropped_by_cilium(context, inventory.open_ports)):  # `addresses-can-move` needs Talos
         problems.append(warn(risk, POD_ON_EACH_NODE))
-    of_target = networks_of_talos(context) if inventory.network_needs.pod_networks else []
-    named = [network for text in inventory.network_needs.pod_networks if (network := ipv4_network(text))]
-    if named and not (of_target and all(any(map(network.subnet_of, named)) for network in of_target)):
-        new = f"Pods of Talos are in {pod_network(of_target)}" if of_target else "Pods of Talos may be in another one"
-        what = f"the settings of the app name {listed(inventory.network_needs.pod_networks)}, which includes Pods of K3s. {new}"
-        problems.append(warn(what, "if that is a list of trusted proxies or clients, add the Pod network of Talos before the move"))
     return counted(problems, "nothing shows that the app needs the address of its peer", "both")
 
 
-@check(blocks=False, real_case=_REAL_CASE, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
+@check(blocks=False, real_case=_OTHER_NETWORKS, needs_target=False, sources="facts/kubernetes#fixed-cluster-ips")
 def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     """The app names no cluster IP in its settings, and no Service of it has a fixed one, unless that Service has the same on Talos."""
     app = cast("App", context.app)
     assignment = read_assignment(context, app)  # not the inventory: since the preparation, a setting can have changed on both clusters
     named = read_network_needs(assignment.apps[app.name], assignment, context).cluster_ips.items()
-    changing = {f"{address} (Service {service})": service for address, service in named if not _keeps_its_address(service, address, context)}
+    lost = ((address, service) for address, service in named if not _keeps_its_address(service, address, assignment, context))
+    changing = {f"{address} (Service {service})": service for address, service in lost}
     values: dict[str, Any] = {"value": len(changing), "threshold": 0, "cluster": "both"}
     if changing:
         what = f"the app names or fixes a cluster IP that is another one on Talos: {listed([*changing])}"
@@ -191,13 +197,18 @@ def app_needs_no_cluster_ip(context: Context) -> CheckResult:
     return ok("the app depends on no cluster IP", **values)
 
 
-def _keeps_its_address(service: str, address: str, context: Context) -> bool:
-    """The API server and DNS have the same place in each network for Services."""
-    if context.has_target:
-        return bool(value_at(context.get(Ref("target", "Service", *service.split("/"))).object, "spec.clusterIP") == address)
-    planned = ipv4_network(context.plan.target.facts.get("services", ""))
-    place = {"default/kubernetes": 1, "kube-system/kube-dns": 10}.get(service)
-    return planned is not None and place is not None and str(planned.network_address + place) == address
+def _keeps_its_address(service: str, address: str, assignment: Assignment, context: Context) -> bool:
+    on_talos = context.get(Ref("target", "Service", *service.split("/"))).object if context.has_target else None
+    if on_talos is not None:
+        return bool(value_at(on_talos, "spec.clusterIP") == address)
+    if service in FIXED_PLACES:
+        network = services_of(context, "target")
+        return network is not None and str(network.network_address + FIXED_PLACES[service]) == address
+    key = ObjectKey.parse(f"Service/{service}")
+    # Without a stand-in, Argo CD creates the Service, with an address only if Git has one.
+    is_synced = context.plan.all_at_once is not None and context.uses("target", ARGOCD) and address not in _fixed([key], assignment)
+    is_copied = bool(assignment.places[key].apps) and key not in assignment.index.owners and not is_synced
+    return is_copied and is_free_on_talos(address, context)
 
 
 @check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)

@@ -204,14 +204,14 @@ class Case(Operator):
 class OwnClusters(Case):
     """A case that changes too much for the shared clusters. K3s runs on the machine porch, and Talos on loft."""
 
-    def __init__(self, folder, installed, site, stack, components, *, talos_is_empty=False):
+    def __init__(self, folder, installed, site, stack, components, *, talos_is_empty=False, talos=TALOS):
         """`stack`: an ExitStack, which ends all that is started here. `components`: the files of `site/platform/` that both get.
 
         An empty Talos has only its network and DNS.
         """
         self.site, self.stack = site, stack
         of_talos = ("coredns",) if talos_is_empty else components
-        clusters = [self._add("porch", "192.168.1.60", K3S, components), self._add("loft", "192.168.1.61", TALOS, of_talos)]
+        clusters = [self._add("porch", "192.168.1.60", K3S, components), self._add("loft", "192.168.1.61", talos, of_talos)]
         with ThreadPoolExecutor() as threads:
             list(threads.map(Cluster.start, clusters))
         super().__init__(folder, installed, site, *clusters)

@@ -1,7 +1,7 @@
 """Homes with one machine whose evening would go wrong only after the disk is erased."""
 
 from portkey_migrate.core.ports import CommandResult
-from portkey_migrate.traffic.answers import trusted_proxies
+from portkey_migrate.traffic.answers import named_networks
 
 
 def test_external_ip_of_the_machine_stays(load):
@@ -37,9 +37,11 @@ def test_list_of_proxies_blocks_until_it_has_the_planned_pod_network(load, monke
     home = load("one-machine", "external-ips", "own-dns")
     (node,) = home.k3s.all("Node")
     home.k3s.put({**node, "spec": {"podCIDR": "10.42.0.0/24"}})
-    found = ["10.42.0.0/16 /config/configuration.yaml"]
-    monkeypatch.setattr(trusted_proxies, "run_in", lambda *_: CommandResult(0, "\n".join(found), ""))
+    found = ["proxies\t10.42.0.0/16\t/config/configuration.yaml"]
+    monkeypatch.setattr(named_networks, "run_in", lambda *_: CommandResult(0, "\n".join(found), ""))
     home.init(all_at_once=True)
+    assert home.findings() == {}
+    home.edit("phases/migration.yaml", "pods: 10.42.", "pods: 10.44.")
     blocks = [check for check in home.preflight() if check["verdict"] == "block"]
     refusals = {(check["check"], check["fix"].splitlines()[0]) for check in blocks}
     assert refusals == {("app-trusts-the-new-proxies", "add 10.44.0.0/16 to that list, on K3s")}
@@ -48,6 +50,6 @@ def test_list_of_proxies_blocks_until_it_has_the_planned_pod_network(load, monke
         assert advice == "or accept this below `accept-losses:` in phases/migration.yaml:"
         assert line.startswith(f"- {check['subject']}:trusted-proxies:")
     home.edit("phases/migration.yaml", "edition: 6", "edition: 4")
-    assert {check["verdict"] for check in home.preflight() if check["check"] == "app-trusts-the-new-proxies"} - {"skip"} == {"warn"}
-    found.append("10.44.0.0/16 /config/configuration.yaml")
+    assert {check["verdict"] for check in home.preflight() if check["check"] == "app-trusts-the-new-proxies"} - {"skip", "ok"} == {"warn"}
+    found.append("proxies\t10.44.0.0/16\t/config/configuration.yaml")
     assert home.findings() == {}

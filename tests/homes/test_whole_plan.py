@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 
-from portkey_migrate.apps.platform.seed import SEALED_SECRETS_KEY
+from portkey_migrate.apps.secrets.writers import SEALING_KEY
 from tests.homes.remedies import blocks, fix_of, manifests_in, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_kustomization, workload
@@ -128,7 +128,7 @@ def test_plan_that_copies_no_application_is_warned_before_talos_exists(load, all
 
 SEALED = [
     workload("Deployment/kube-system/sealed-secrets-controller", image="bitnami/sealed-secrets-controller:0.30.0"),
-    manifest("Secret/kube-system/sealed-secrets-key", labels={SEALED_SECRETS_KEY: "active"}),
+    manifest("Secret/kube-system/sealed-secrets-key", labels={SEALING_KEY: "active"}),
     manifest("SealedSecret.bitnami.com/notes/login", {}),
 ]
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Literal, NamedTuple
 
 from portkey_migrate.apps.assignment.deployers import DEPLOYER_KINDS, Deployers
@@ -17,6 +18,7 @@ from portkey_migrate.apps.assignment.ownership import LEFT_BEHIND, NOBODY, PLATF
 from portkey_migrate.apps.assignment.platform_parts import is_platform_object, platform_workloads
 from portkey_migrate.apps.assignment.references import References
 from portkey_migrate.apps.assignment.selection import Problem, Selecting, Selection
+from portkey_migrate.apps.assignment.token_logins import token_logins
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.objects.object_rules import is_untouched_account
 from portkey_migrate.core.cluster.names import ARGOCD
@@ -151,6 +153,11 @@ class Assignment:
     def calls_of(self, workload: ObjectKey) -> set[ObjectKey]:
         """The Services that a workload names in its settings, also by their short names."""
         return self._cluster.references.calls_of(workload)
+
+    @cached_property
+    def token_logins(self) -> Mapping[ObjectKey, Sequence[ObjectKey]]:
+        """The workloads that have tokens reviewed, each with the workloads and stores that may log in there."""
+        return token_logins(self.index, self._cluster.references)
 
     def companions_of(self, key: ObjectKey) -> Collection[ObjectKey]:
         """The objects that go with an object directly: those that it needs, and those that exist for it."""

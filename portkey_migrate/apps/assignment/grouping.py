@@ -10,6 +10,7 @@ from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import CLAIM, CONTROLLERS, ObjectIndex, has_prefix, is_common_namespace, labels_of, prefixes
 from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.assignment.references import References
+from portkey_migrate.apps.assignment.token_logins import token_logins
 from portkey_migrate.apps.network.routes import ANY_HOST, rules_of
 from portkey_migrate.apps.nodes.machine_data import data_folders
 from portkey_migrate.apps.storage.ways import Ways
@@ -61,6 +62,7 @@ class Grouping:
         self._join_sources()
         self._join_namespaces()
         self._join_stores()
+        self._join_token_logins()
         groups = self._groups_of(self._groups)
         names = [self._name(group) for group in groups]
         agents = grouped((id(group), key) for key, product in self._platform.items() if product == "agent" and (group := self._app_of_agent(key)))
@@ -88,6 +90,12 @@ class Grouping:
         return list({id(self._groups[key]): self._groups[key] for key in keys}.values())
 
     # ---- what has to move together ----
+
+    def _join_token_logins(self) -> None:
+        """A token is valid only in its own cluster. This rule is last, because the others count the apps of a namespace."""
+        for reviewer, callers in token_logins(self._index, self._references).items():
+            if reviewer in self._groups:
+                self._join([reviewer, *(caller for caller in callers if caller in self._groups)])
 
     def _data(self, key: ObjectKey) -> Iterator[Hashable]:
         """The data of a workload that only one cluster can have at a time. Both can mount a share, unless it is copied because K3s serves it."""

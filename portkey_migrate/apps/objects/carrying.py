@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from portkey_migrate.apps.objects.copying import copy_of
-from portkey_migrate.apps.objects.state import STATES, VALUES, digest_of_values
+from portkey_migrate.apps.objects.copying import copy_of, replacing
+from portkey_migrate.apps.objects.state import STATES, digest_of_values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD
-from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, escape_key, value_at
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import LEFTOVER, CheckResult, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Step
@@ -65,10 +65,7 @@ class CarrySetting(_OfSetting):
         return {MARK_FIELD: context.key}
 
     def sent_only(self, context: Context) -> Fields:
-        """A patch removes only the keys that it names."""
-        content, (old, new) = copy_of(self.key.ref("target"), context), (context.get(self.key.ref(side)).object for side in CLUSTERS)
-        paths = (f"{part}.{escape_key(name)}" for part in VALUES for name in value_at(old, part) or ())
-        return {**content, **{path: None for path in paths if value_at(new, path) is None}}
+        return replacing(self.key, "target", context)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """Later changes are compared with these values."""

@@ -14,9 +14,9 @@ from portkey_migrate.apps.network.route_addresses import object_if_served
 from portkey_migrate.apps.objects.arrival import version_of
 from portkey_migrate.apps.objects.copying import CopyObject, pins_images
 from portkey_migrate.apps.objects.object_rules import cleaned, comparable, rule_of
+from portkey_migrate.apps.secrets.writers import Values, values_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.cluster.workloads import BUILT_IN, REPLICAS, containers_of, pod_spec, workload_kind
 from portkey_migrate.core.hints import Fix, back_to_planned
 from portkey_migrate.core.model import AppInventory, value_at
@@ -79,7 +79,7 @@ def _is_same_on_target(context: Context, key: ObjectKey) -> bool:
     if original is None or copy is None:
         return False
     if key.kind == "Secret":
-        return original.get("type") == ACCOUNT_TOKEN or original.get("data") == copy.get("data")
+        return original.get("data") == copy.get("data") or values_of(original, context) is Values.RENEWED
     as_it_is, as_copied = cleaned(key.kind, original), CopyObject(*key).content(context)
     return comparable(key.kind, cleaned(key.kind, copy)) in (comparable(key.kind, as_it_is), comparable(key.kind, as_copied))
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from portkey_migrate.apps.local_time.copies import MakeZoneFiles
-from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
+from portkey_migrate.apps.objects.copying import CopyObject
 from portkey_migrate.apps.objects.object_rules import in_order, is_unknown, is_untouched_account, rule_of
 from portkey_migrate.apps.platform.product import ingress_of
+from portkey_migrate.apps.secrets.steps import CopySecret
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
@@ -57,7 +58,7 @@ def copy_objects(inventory: AppInventory) -> list[Item]:
     steps: list[Item] = [MakeZoneFiles(*ObjectKey.parse(name)) for name in inventory.zone_mounts]
     for kind, namespace, name in (text.split("/", 2) for text in inventory.objects):
         if kind == "Secret":
-            steps.append(CopyLabelledSecret(namespace, name))
+            steps.append(CopySecret(namespace, name))
         else:
             steps.append(CopyObject(kind, namespace, name, new_class if Ref("source", kind, namespace, name) in changing else ""))
     return steps

@@ -9,25 +9,39 @@ from portkey_migrate.apps.images import changed_images, running_digests
 from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
 from portkey_migrate.apps.nodes.on_talos import with_node_names
-from portkey_migrate.apps.objects.namespace import CopySecret
+from portkey_migrate.apps.objects.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.objects.node_ports import fix_for_node_port, with_node_ports
-from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned, rule_of
+from portkey_migrate.apps.objects.object_rules import cleaned, rule_of
 from portkey_migrate.apps.platform.provided import pending, task_for_kind, tasks_before
 from portkey_migrate.apps.platform.shared_deployers import resource_name
 from portkey_migrate.apps.storage.folder_mounts import mounts_of_claims
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.cluster.names import ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
 from portkey_migrate.core.errors import Blocked, NotServed, SendRefused, Unreachable
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, contains, escape_key, matches, split_path, unflatten, value_at
+from portkey_migrate.core.model import (
+    CLUSTERS,
+    AppInventory,
+    Change,
+    Fields,
+    Observation,
+    Ref,
+    contains,
+    escape_key,
+    matches,
+    split_path,
+    unflatten,
+    value_at,
+)
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
+from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
 DEFINITION = "CustomResourceDefinition"
 _ANNOTATIONS = "metadata.annotations."
@@ -61,7 +75,7 @@ class CopyObject(StepOnTalos):
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), *([("get", self._original)] if "." in self.object_kind else [])]
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
         """The content is sent and not compared, because the API server of another version can add fields to it."""
         if observed.object is None:
             return {MADE_BY_FIELD: context.key, **self._stopped(context)}
@@ -88,7 +102,7 @@ class CopyObject(StepOnTalos):
         """Of a custom resource, the journal gets only the labels and a digest. The copy has the version in which the original was read."""
         content = self.content(context)
         if self.object_kind == "Service":
-            return with_node_ports(self.ref(context), content, context)
+            return with_cluster_ip(self.ref(context), with_node_ports(self.ref(context), content, context), context)
         if "." not in self.object_kind and self.object_kind != DEFINITION:  # a definition is too large for the journal
             return content
         annotations = [split_path(path)[-1] for path in content if path.startswith(_ANNOTATIONS)]
@@ -106,7 +120,7 @@ class CopyObject(StepOnTalos):
         return (Change(change.ref, before={MADE_BY_FIELD: context.key, **stopped}, after=None),)
 
     def fix_for(self, refusal: SendRefused) -> str:
-        return fix_for_node_port(refusal)
+        return fix_for_node_port(refusal) or fix_for_cluster_ip(refusal)
 
     def _stopped(self, context: Context) -> Fields:
         members = context.inventory.members if context.inventory is not None else ()
@@ -142,29 +156,25 @@ class CopyObject(StepOnTalos):
         return changed_images(self.object_kind, original, pinned)
 
 
-class CopyLabelledSecret(CopySecret):
-    """Copies a Secret with its labels, by which Helm finds the revisions of a release (facts/platform-components#helm)."""
-
-    kind = "labelled-secret"
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
-        if original is not None and original.get("type") == ACCOUNT_TOKEN:  # the target fills it with a token of its own
-            return {} if observed.object is not None else {"type": ACCOUNT_TOKEN, MADE_BY_FIELD: context.key}
-        return super().desired(observed, context)
-
-    def sent_only(self, context: Context) -> Fields:
-        """Only the annotations of Helm and Kubernetes: other tools keep a copy of the values in theirs."""
-        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
-        carried = carried_metadata(original) if original is not None else {}
-        known = ("metadata.labels.", *(f"{_ANNOTATIONS}{escape_key(prefix)}" for prefix in ("meta.helm.sh/", "helm.sh/", "kubernetes.io/")))
-        return {**{path: value for path, value in carried.items() if path.startswith(known)}, **super().sent_only(context)}
-
-
 def copy_of(original: Ref, context: Context, annotations: Sequence[str] = ()) -> Fields:
     """The fields that stand for the content of an object until it is sent. It can be secret, so the journal gets only its digest."""
     digest = kube_of(context, original.system).digest(original.kind, original.namespace, original.name, annotations)
     return {"copy-of": f"{original.system}/{original.namespace}/{original.name}", "copy-content": {"digest": digest, "annotations": [*annotations]}}
+
+
+def replacing(key: ObjectKey, side: str, context: Context, annotations: Sequence[str] = ()) -> Fields:
+    """The fields of a patch that gives an object the content which it has on `side`. A patch removes only the fields that it names."""
+    new, old = (context.get(key.ref(cluster)).object or {} for cluster in sorted(CLUSTERS, key=lambda cluster: cluster != side))
+    content = {field: value for field, value in old.items() if field not in ("apiVersion", "kind", "metadata", "status", IS_AUTHORITY)}
+    return {**copy_of(key.ref(side), context, annotations), **dict.fromkeys(_removed(content, new))}
+
+
+def _removed(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[str]:
+    for field, value in old.items():
+        if field not in new:
+            yield escape_key(field)
+        elif isinstance(value, Mapping) and isinstance(new[field], Mapping):
+            yield from (f"{escape_key(field)}.{path}" for path in _removed(value, new[field]))
 
 
 def pins_images(inventory: AppInventory) -> bool:

@@ -1,7 +1,4 @@
-"""Creates the app's namespace and its Secrets on the target, checks them, and closes the namespace before a rollback deletes it.
-
-Secrets are compared by HMAC, so the checks see no values.
-"""
+"""Creates the app's namespace on the target, checks it, and closes it before a rollback deletes it."""
 
 from __future__ import annotations
 
@@ -17,10 +14,10 @@ from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
 from portkey_migrate.core.cluster.names import FENCE, MADE_BY_FIELD, WITHOUT_HELPER_PODS, lineage_of, quota_key
 from portkey_migrate.core.cluster.selectors import selector_keys
 from portkey_migrate.core.cluster.workloads import pod_spec
-from portkey_migrate.core.errors import Blocked, Unreachable
+from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.items import Item, Undo
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, escape_key, split_path, value_at
 from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, block, first_problem, not_yet, ok, skip, unknown
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, inventory_of
@@ -157,44 +154,6 @@ def delete_namespace(namespace: str) -> list[Item]:
     return [CloseNamespace(namespace), Undo(MakeNamespace(namespace), only_if=("namespace-is-empty",)), ReopenNamespace(namespace)]
 
 
-class CopySecret(Step):
-    """Copies one Secret to the target. Only `send` sees its values; everything else uses HMACs of them."""
-
-    kind = "secret"
-    name_format = "secret:target/{namespace}/{secret}"
-    sharing = Sharing.WITH_APPS
-    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
-    namespace: str
-    secret: str
-
-    def ref(self, context: Context) -> Ref:
-        return Ref("target", "Secret", self.namespace, self.secret)
-
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object
-        if original is None:
-            raise Blocked(f"Secret {self.namespace}/{self.secret} is not on the source", check="secrets-are-there")
-        data = {f"data.{escape_key(key)}": value for key, value in original.get("data", {}).items()}
-        if observed.object is None:
-            return {"type": original.get("type", "Opaque"), **data, MADE_BY_FIELD: context.key}
-        if any(observed.object.get("data", {}).get(key) != value for key, value in original.get("data", {}).items()):
-            # Only the operator can know which of the two values is correct.
-            raise Blocked(
-                f"Secret {self.namespace}/{self.secret} has another value on the target",
-                check="secrets-are-equal",
-                hint=f"migrate preflight {arguments(context.subject)}",
-            )
-        return {}
-
-    def sent_only(self, context: Context) -> Fields:
-        return {"copy-of": f"source/{self.namespace}/{self.secret}"}
-
-
-def copy_secrets(inventory: AppInventory) -> list[CopySecret]:
-    """One step for each Secret of an app, and for the certificates of its Ingresses."""
-    return [CopySecret(*name.split("/")) for name in (*inventory.secrets, *inventory.tls_secrets)]
-
-
 # ---- checks ----
 
 #: Objects that Kubernetes creates in every namespace, and the quota that closes it, which is deleted with it.
@@ -290,58 +249,3 @@ def _is_empty(context: Context, namespace: str) -> CheckResult:
 
 def _named(item: Mapping[str, Any]) -> str:
     return f"{item['kind']} {item['metadata']['name']}"
-
-
-@check(
-    scenario="tls-secret-missing",
-    reads=("source",),
-    sources="facts/ingress-nginx#tls-to-the-backend, facts/certificates-and-secrets#certificates",
-)
-def tls_secret_is_there(context: Context) -> CheckResult:
-    """The TLS Secret of each Ingress exists on the source, with certificate and key."""
-    names = inventory_of(context).tls_secrets
-    if not names:
-        return ok("the app has no Ingress with TLS", value="none", threshold="none", cluster="source")
-    for name in names:
-        namespace, _, _ = name.partition("/")
-        secret = context.get(Ref("source", "Secret", *name.split("/"))).object
-        keys = sorted((secret or {}).get("data", {}))
-        if secret is None or not {"tls.crt", "tls.key"} <= set(keys):
-            what = "does not exist" if secret is None else f"has only the keys {', '.join(keys)}" if keys else "has no keys"
-            values = {"value": ", ".join(keys), "threshold": "tls.crt, tls.key", "cluster": "source"}
-            return block(f"Secret {name} {what}", Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "certificate")), **values)
-    has = "has" if len(names) == 1 else "each have"
-    return ok(f"Secret {', '.join(names)} {has} certificate and key", value="tls.crt, tls.key", threshold="tls.crt, tls.key", cluster="source")
-
-
-@check(scenario="secret-missing", reads=("source",), sources="facts/certificates-and-secrets#external-secrets")
-def secrets_are_there(context: Context) -> CheckResult:
-    """Every Secret that the members use exists on the source."""
-    inventory = inventory_of(context)
-    missing = [name for name in inventory.secrets if not context.exists(Ref("source", "Secret", *name.split("/")))]
-    values = {"value": len(inventory.secrets) - len(missing), "threshold": len(inventory.secrets), "cluster": "source"}
-    if missing:
-        namespaces = sorted({name.partition("/")[0] for name in missing})
-        looks = [Fix(to_copy=KUBECTL.line(context, "source", namespace, "get", "externalsecret")) for namespace in namespaces]
-        return block(f"missing on the source: {', '.join(missing)}", looks, **values)
-    return ok(f"{len(inventory.secrets)} of {len(inventory.secrets)} Secrets exist", **values)
-
-
-@check(scenario="secret-differs", sources="facts/certificates-and-secrets#equal-secrets")
-def secrets_are_equal(context: Context) -> CheckResult:
-    """Secrets of the app that already exist on the target have the same values as on the source."""
-    inventory, different, same = inventory_of(context), [], 0
-    for name in sorted({*inventory.secrets, *inventory.tls_secrets}):
-        secrets = [context.get(Ref(side, "Secret", *name.split("/"))).object for side in ("source", "target")]
-        if None in secrets:
-            continue  # a Secret that is missing on the target will be copied; `secrets-are-there` reports one that is missing on the source
-        source, target = ((secret or {}).get("data", {}) for secret in secrets)
-        keys = sorted(key for key in {*source, *target} if source.get(key) != target.get(key))
-        same += not keys
-        different += [f"{name}: {', '.join(keys)}"] if keys else []
-    values = {"value": len(different), "threshold": 0, "cluster": "both"}
-    if different:
-        return block(
-            f"different values on the target: {'; '.join(different)}", "decide which values are correct and set them on both clusters", **values
-        )
-    return ok(f"{same} Secrets exist on both clusters with equal values (compared by HMAC)", **values)

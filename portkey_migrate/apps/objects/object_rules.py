@@ -30,7 +30,7 @@ _OF_ROUTES = (
 #: An object is created after those that it needs. Kinds that are not named come in place of `*`.
 _ORDER = (
     *("PriorityClass", "LimitRange", "ServiceAccount", "ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding", "ConfigMap", "Secret"),
-    *("Service", "Endpoints", "EndpointSlice", *WORKLOADS, "HorizontalPodAutoscaler", "PodDisruptionBudget", "NetworkPolicy", "*"),
+    *("Service", "Endpoints", "EndpointSlice", *WORKLOADS, "HorizontalPodAutoscaler", "PodDisruptionBudget", "NetworkPolicy", "*", "ExternalSecret"),
     # A route leads to the running app as soon as it exists, so whatever protects it comes first.
     *(*_OF_ROUTES, *ROUTE_KINDS, "ResourceQuota", "HelmRelease", "Kustomization"),
     # Their server does not run yet, so they would refuse the objects above.

@@ -10,12 +10,15 @@ from portkey_migrate.apps.assignment.objects import Object, annotations_of, labe
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.platform.provided import task_for_method
-from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
+from portkey_migrate.apps.platform.seed import GITOPS_KEYS
+from portkey_migrate.apps.secrets.writers import SEALING_KEY, original_of
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import Task, flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
-from portkey_migrate.core.model.results import CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok, warn, worst_of
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems import helm
@@ -60,7 +63,28 @@ def release_overrides(tasks: Iterable[Task], helm_release: Object) -> dict[str, 
     sources="facts/certificates-and-secrets#certificates, facts/certificates-and-secrets#secrets-in-git",
 )
 def settings_are_on_target(context: Context) -> CheckResult:
-    """Talos has each ClusterIssuer and ClusterSecretStore that the app names, and the keys of its SealedSecrets."""
+    """Talos has each ClusterIssuer and ClusterSecretStore that the app names, the keys of its SealedSecrets, and the originals of its mirrors."""
+    result = _settings(context)
+    return worst_of([result, *_mirrors(context)], result)
+
+
+def _mirrors(context: Context) -> Iterator[CheckResult]:
+    inventory = inventory_of(context)
+    if inventory.installed or context.migration.reached(context.subject, "prepared"):
+        return
+    objects = read_assignment(context, context.app).objects
+    keys = (key for key in map(ObjectKey.parse, (*inventory.owned, *inventory.shared)) if key.kind == "Secret" and key in objects)
+    planned = carried_settings(context.tasks_ahead if context.has_target else context.plan.tasks.values())
+    for key in keys:
+        original = original_of(objects[key])
+        if original is None or original not in objects or original in planned or (context.has_target and context.exists(original.ref("target"))):
+            continue
+        what = f"Secret {key.namespace}/{key.name} mirrors {original}, which Talos lacks, so it would never be updated there"
+        fix = f"add {original} to `copies` of a task, with the Certificate or whatever makes it, and run that task"
+        yield report(context, "mirrors", [f"{original.namespace}/{original.name}"], what, fix, cluster="target")
+
+
+def _settings(context: Context) -> CheckResult:
     inventory = inventory_of(context)
     keys = [ObjectKey.parse(name) for name in (*inventory.owned, *inventory.shared)]
     needed = set(_named_settings(keys, read_assignment(context, context.app))).difference(keys) if keys else set()
@@ -74,7 +98,9 @@ def settings_are_on_target(context: Context) -> CheckResult:
     lists = {key.kind: readable(context, "target", key.kind) for key in needed}
     there = {(kind, manifest["metadata"]["name"]) for kind, manifests in lists.items() for manifest in manifests or ()}
     if missing := sorted(str(key).replace("//", "/") for key in needed if lists[key.kind] is not None and (key.kind, key.name) not in there):
-        fix = "run a task that has it in `copies`, or create it on Talos. To do without it, add it to `leave-behind.objects`"
+        fix = Fix("run a task that has it in `copies`, or create it on Talos. To do without it, add it to `leave-behind.objects`")
+        if (task := task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)) and all(name.startswith("Secret/") for name in missing):
+            fix = Fix("copy the keys of Sealed Secrets", f"migrate advance {arguments(f'task/{task}')}")
         return block(f"Talos lacks {listed(missing)}, which the app needs", fix, value=len(missing), threshold=0, cluster="target")
     if unread := sorted(kind for kind, manifests in lists.items() if manifests is None):  # the role of an earlier release
         return warn(f"`migrate` may not list {listed(unread)} on Talos", "apply the roles that `migrate roles` prints", cluster="target")
@@ -88,7 +114,7 @@ def _named_settings(keys: Iterable[ObjectKey], assignment: Assignment) -> Iterat
         named = [other for other in assignment.companions_of(key) if other.kind in (CLUSTER_ISSUER, SECRET_STORE)]
         named.append(ObjectKey(CLUSTER_ISSUER, "", annotations_of(objects[key]).get("cert-manager.io/cluster-issuer", "")))
         if short_kind(key) == "SealedSecret":
-            named += (secret for secret in assignment.index.of_kind("Secret") if SEALED_SECRETS_KEY in labels_of(objects[secret]))
+            named += (secret for secret in assignment.index.of_kind("Secret") if SEALING_KEY in labels_of(objects[secret]))
         for setting in named:
             if setting in objects and assignment.places[setting].assignment != "left-behind":
                 deployer = source_of(setting)

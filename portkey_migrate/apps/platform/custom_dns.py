@@ -3,26 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
-from portkey_migrate.apps.workloads.pod_problems import cannot_start, explain, log_excerpts
-from portkey_migrate.core.cluster.context import Context, is_ready
-from portkey_migrate.core.cluster.workloads import REPLICAS
-from portkey_migrate.core.errors import Blocked, LogExcerpt
+from portkey_migrate.apps.platform.restarts import Restart
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
-from portkey_migrate.core.model.changes import ObjectKey, annotation_path
-from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, not_yet, ok, warn
-from portkey_migrate.core.steps import OnRollback, Step
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, warn
+from portkey_migrate.core.steps import Step
 from portkey_migrate.systems.kube.clients import KUBECTL
 
 CUSTOM_DNS = ObjectKey("ConfigMap", "kube-system", "coredns-custom")
 _BEGIN = "# coredns-custom\n"
 _END = "# end of coredns-custom\n"
 _COREDNS = Ref("target", "Deployment", "kube-system", "coredns")
-_RESTARTED_AT = annotation_path("kubectl.kubernetes.io/restartedAt")
-_IN_TEMPLATE = f"spec.template.{_RESTARTED_AT}"
 
 
 class AddCustomDns(Step):
@@ -47,45 +43,27 @@ class AddCustomDns(Step):
         return {"data.Corefile": f"{_BEGIN}{beside}{_END}{corefile[: server.end()]}{_BEGIN}{inside}{_END}{corefile[server.end() :]}"}
 
 
-class RestartCoreDns(Step):
+class RestartCoreDns(Restart):
     """Replaces the Pods of CoreDNS, so that the next app finds the new Corefile in effect (facts/kubernetes#a-changed-corefile)."""
 
     kind = "restart-coredns"
-    name_format = "restart-coredns:target"
-    timeout = 300.0
-    on_rollback = OnRollback.NOTHING
+
+    @property
+    def awaited(self) -> str:
+        return "CoreDNS to restart"
 
     def ref(self, context: Context) -> Ref:
         return _COREDNS
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        return None if observed.object is None else {_IN_TEMPLATE: context.now().isoformat()}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         deployment = context.get(_COREDNS).object
         if deployment is None:
             return warn("Talos has no Deployment kube-system/coredns", "restart your CoreDNS, so that it reads its new Corefile")
-        pods = [pod for pod in context.pods(_COREDNS) if "deletionTimestamp" not in pod["metadata"]]
-        new_pods = _restarted(pods, deployment)
-        ready = sum(map(is_ready, new_pods))
-        wanted = value_at(deployment, REPLICAS)
-        progress = f"{ready} of {wanted} new Pods ready"
-        if ready == len(pods) >= wanted:
-            return ok(progress)
-        why, looks = explain(context, _COREDNS, new_pods)
-        if cannot_start(new_pods):
-            edit = Fix("correct the Corefile", KUBECTL.line(context, "target", "kube-system", "edit", "configmap", "coredns"))
-            keep = FileEdit(f"then take {CUSTOM_DNS} out of `copies`, so that your correction stays")
-            only_entry = FileEdit("if it is the only entry, write", "copies: []")
-            state = "The new Corefile stays, so only the old Pods of CoreDNS answer until you correct it."
-            return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, keep, only_entry], **{NEEDS_ACTION: state})
-        watch = Ref("target", "Pod", _COREDNS.namespace, "")
-        return not_yet(f"{progress}: {why}" if why else progress, watch, "CoreDNS to restart").changed(fix=looks)
+        return self.rollout(_COREDNS, deployment, context)
 
-    def log_excerpts(self, change: Change, context: Context) -> Sequence[LogExcerpt]:
-        return log_excerpts(context, _COREDNS, context.pods(_COREDNS))
-
-
-def _restarted(pods: Sequence[Mapping[str, Any]], deployment: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """The Pods of the latest restart, which may be one by the owner."""
-    return [pod for pod in pods if value_at(pod, _RESTARTED_AT) == value_at(deployment, _IN_TEMPLATE)]
+    def failure(self, why: str, looks: Sequence[Fix], context: Context) -> CheckResult:
+        edit = Fix("correct the Corefile", KUBECTL.line(context, "target", "kube-system", "edit", "configmap", "coredns"))
+        keep = FileEdit(f"then take {CUSTOM_DNS} out of `copies`, so that your correction stays")
+        only_entry = FileEdit("if it is the only entry, write", "copies: []")
+        state = "The new Corefile stays, so only the old Pods of CoreDNS answer until you correct it."
+        return block(f"CoreDNS does not start with its new Corefile: {why}", [edit, keep, only_entry], **{NEEDS_ACTION: state})

@@ -3,72 +3,97 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import ObjectIndex, annotations_of, labels_of
-from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject
-from portkey_migrate.apps.objects.namespace import CopySecret, MakeNamespace
-from portkey_migrate.apps.objects.object_rules import carried_metadata, rule_of
+from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject, replacing
+from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.object_rules import rule_of
+from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, was_copied, with_record
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS, AddCustomDns, RestartCoreDns
+from portkey_migrate.apps.platform.sealing_keys import ReadSealingKeys
+from portkey_migrate.apps.secrets.steps import CopySecret, KeepValues
+from portkey_migrate.apps.secrets.writers import EXTERNAL_SECRET, FROM_OTHER_OBJECTS, SEALING_KEY, writer_of
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
-from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, ROOK_CSI_SECRETS, ROOK_MONITORS
+from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.items import Recipe
-from portkey_migrate.core.model import Fields, Observation, Ref, Task, escape_key
-from portkey_migrate.core.model.changes import ObjectKey, annotation_path
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, escape_key
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
 from portkey_migrate.core.steps import Step
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = (ACCOUNT_TOKEN, "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
-#: By these annotations, cert-manager knows who has issued a certificate. Without them it requests a new one.
 _ISSUED = "cert-manager.io/"
 #: The usual namespace of cert-manager, and the annotation on the Secret that its webhook keeps in whichever namespace it runs.
 _CERT_MANAGER, _WEBHOOK_CA = "cert-manager", "cert-manager.io/allow-direct-injection"
 GITOPS_KEYS = "seed-gitops-keys"
 GLOBAL_SECRETS = "seed-global-secrets"
-_SOPS_KEYS, SEALED_SECRETS_KEY = (".agekey", ".asc"), "sealedsecrets.bitnami.com/sealed-secrets-key"
+_SOPS_KEYS = (".agekey", ".asc")
 
 
 class SeedSecret(CopySecret):
-    """Copies one Secret, also with the annotations of cert-manager, and with its labels, by which Sealed Secrets finds its keys."""
+    """Copies one Secret for a task. A repetition replaces a copy that only K3s has changed."""
 
     kind = "seed-secret"
+    verbs = (*CopySecret.verbs, "patch")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         """They include the list from which `find` selects."""
         return [*super().possible_calls(context), ("list", Ref("source", "Secret", "", ""))]
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
-        wanted = super().desired(observed, context)
-        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object or {}
-        annotations = original.get("metadata", {}).get("annotations", {}).items() if observed.object is None else ()
-        return {**wanted, **{annotation_path(key): value for key, value in annotations if key.startswith(_ISSUED)}}
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        if _was_deleted(self.key, observed, context):
+            return None
+        is_only_on_talos = observed.object is not None and not context.exists(self.key.ref("source"))
+        return {} if is_only_on_talos else super().desired(observed, context)
 
-    def sent_only(self, context: Context) -> Fields:
-        original = context.get(Ref("source", "Secret", self.namespace, self.secret)).object or {"metadata": {}}
-        fields = {path: value for path, value in carried_metadata(original).items() if path.startswith("metadata.labels.")}
-        if any(owner["kind"] == "SealedSecret" for owner in original["metadata"].get("ownerReferences") or ()):
-            fields[annotation_path("sealedsecrets.bitnami.com/managed")] = "true"  # else its owner may not change it
-        return {**fields, **super().sent_only(context)}
+    def if_different(self, original: Mapping[str, Any], copy: Mapping[str, Any], context: Context) -> Fields:
+        if not was_copied(self.key, context):
+            return super().if_different(original, copy, context)
+        return {} if writer_of(original) in FROM_OTHER_OBJECTS else _update(self.key, context)
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return with_record(super().verify(change, context), self.key, context)
 
 
 class SeedObject(CopyObject):
-    """Copies one setting of the platform, unless the target has one of its name."""
+    """Copies one setting of the platform, unless the target has one of its name. A repetition replaces a copy that only K3s has changed."""
 
     kind = "seed-object"
-    verbs = ("get", "create")
+    verbs = ("get", "create", "patch")
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey(self.object_kind, self.namespace, self.object)
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("get", self._original)]
 
-    def desired(self, observed: Observation, context: Context) -> Fields:
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
         """The move of an app copies no definition, because its rollback would delete it. These copies stay."""
         rule = rule_of(self.object_kind)
         if rule.stopped or not (rule.is_copied or self.object_kind == DEFINITION):
             raise Blocked(f"{self.object_kind} {self.object} is no setting", why="take it out of `copies`. Workloads and their data move as apps")
-        return super().desired(observed, context) if observed.object is None else {}
+        if observed.object is not None:
+            return _update(self.key, context)
+        return None if _was_deleted(self.key, observed, context) else super().desired(observed, context)
+
+    def sent_only(self, context: Context) -> Fields:
+        if not context.exists(self._original):
+            return {}
+        is_update = was_copied(self.key, context) and context.exists(self.ref(context))
+        return replacing(self.key, "source", context) if is_update else super().sent_only(context)
+
+    def fix_for(self, refusal: SendRefused) -> str:
+        return super().fix_for(refusal) or "give Talos this object yourself, or take it out of `copies`"
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return with_record(super().verify(change, context), self.key, context)
 
 
 class SeedConfigMap(Step):
@@ -76,12 +101,16 @@ class SeedConfigMap(Step):
 
     kind = "seed-config-map"
     name_format = "config-map:target/{namespace}/{config_map}"
-    verbs = ("get", "create", "delete")
+    verbs = ("get", "create", "patch", "delete")
     namespace: str
     config_map: str
 
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey("ConfigMap", self.namespace, self.config_map)
+
     def ref(self, context: Context) -> Ref:
-        return Ref("target", "ConfigMap", self.namespace, self.config_map)
+        return self.key.ref("target")
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return [*super().possible_calls(context), ("list", Ref("source", "ConfigMap", self.namespace, ""))]
@@ -90,9 +119,33 @@ class SeedConfigMap(Step):
         data = (context.get(Ref("source", "ConfigMap", self.namespace, self.config_map)).object or {}).get("data", {})
         if observed.object is None:
             return {**{f"data.{escape_key(key)}": value for key, value in data.items()}, MADE_BY_FIELD: context.key}
-        if observed.object.get("data", {}) != data:
+        if observed.object.get("data", {}) != data and not was_copied(self.key, context):
             raise Blocked(f"ConfigMap {self.namespace}/{self.config_map} has other values on the target")
-        return {}
+        return _update(self.key, context)
+
+    def sent_only(self, context: Context) -> Fields:
+        return replacing(self.key, "source", context) if was_copied(self.key, context) and context.exists(self.ref(context)) else {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        return with_record(super().verify(change, context), self.key, context)
+
+
+def _update(key: ObjectKey, context: Context) -> Fields:
+    """The content is sent with this mark."""
+    return {MARK_FIELD: context.key} if drift_of(key, context) is Drift.OUTDATED else {}
+
+
+def _was_deleted(key: ObjectKey, observed: Observation, context: Context) -> bool:
+    """Whether a repetition finds that the owner has deleted an object or its copy since."""
+    is_repetition = context.migration.reached(context.subject, "done")
+    return is_repetition and observed.object is None and (was_copied(key, context) or not context.exists(key.ref("source")))
+
+
+def objects_of(task: Task, context: Context) -> list[ObjectKey]:
+    """What a task would copy now."""
+    if task.method not in _SELECTIONS:
+        return [*map(ObjectKey.parse, task.copies)]
+    return [ObjectKey(kind, found["metadata"]["namespace"], found["metadata"]["name"]) for kind, found in _SELECTIONS[task.method](context)]
 
 
 def find(method: str, context: Context) -> CopiedObjects | None:
@@ -132,7 +185,8 @@ def _certificates(context: Context) -> _Found:
     secrets = context.list("source", "Secret")
     namespaces = {_CERT_MANAGER, *(secret["metadata"]["namespace"] for secret in secrets if _WEBHOOK_CA in secret["metadata"].get("annotations", {}))}
     for one in secrets:
-        account_key = one["metadata"].get("namespace") in namespaces and set(one.get("data", {})) == {"tls.key"}
+        is_for_a_renewal = bool(one["metadata"].get("ownerReferences"))
+        account_key = one["metadata"].get("namespace") in namespaces and set(one.get("data", {})) == {"tls.key"} and not is_for_a_renewal
         issued = one.get("type") == "kubernetes.io/tls" and any(key.startswith(_ISSUED) for key in one["metadata"].get("annotations", {}))
         if account_key or issued:
             yield "Secret", one
@@ -149,7 +203,7 @@ def _ceph_access(context: Context) -> _Found:
 def _gitops_keys(context: Context) -> _Found:
     """The keys of SOPS and Sealed Secrets, which decrypt the Secrets in Git (facts/certificates-and-secrets#secrets-in-git)."""
     for one in context.list("source", "Secret"):
-        if SEALED_SECRETS_KEY in (one["metadata"].get("labels") or {}) or any(key.endswith(_SOPS_KEYS) for key in one.get("data") or {}):
+        if SEALING_KEY in (one["metadata"].get("labels") or {}) or any(key.endswith(_SOPS_KEYS) for key in one.get("data") or {}):
             yield "Secret", one
 
 
@@ -169,7 +223,8 @@ def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:
         copies = CopiedObjects(("Secret/a/b", "ConfigMap/a/b"))
     keys = [ObjectKey.parse(name) for name in copies.objects]
     steps = (SeedSecret(namespace, name) if kind == "Secret" else SeedConfigMap(namespace, name) for kind, namespace, name in keys)
-    return {"done": [*map(MakeNamespace, sorted({key.namespace for key in keys})), *steps]}
+    restart = [ReadSealingKeys()] if task.method == GITOPS_KEYS else []
+    return {"done": [*map(MakeNamespace, sorted({key.namespace for key in keys})), *steps, *restart]}
 
 
 _WORDS = {
@@ -177,8 +232,9 @@ _WORDS = {
     "back": "the copies stay",
     "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
 }
+_copying_task = partial(Method, back=nothing_to_undo, kind="task", expiry_checks=("copies-are-current",), follows_k3s=True)
 #: The copies stay: the components that use them would generate new passwords and request new certificates.
-SEED_TASKS = tuple(Method(name, seed_items, nothing_to_undo, words=_WORDS, kind="task") for name in _SELECTIONS)
+SEED_TASKS = tuple(_copying_task(name, seed_items, words=_WORDS) for name in _SELECTIONS)
 
 
 # ---- tasks with `copies` ----
@@ -188,8 +244,10 @@ def _copy_settings(task: Task, inventory: None) -> Recipe:
     keys = [ObjectKey.parse(name) for name in task.copies]
     copies = (SeedSecret(key.namespace, key.name) if key.kind == "Secret" else SeedObject(*key) for key in keys)
     namespaces = sorted({key.namespace for key in keys} - {""})
-    return {"done": [*map(MakeNamespace, namespaces), *copies, *([AddCustomDns(), RestartCoreDns()] if CUSTOM_DNS in keys else [])]}
+    with_generators = {key.namespace for key in keys if key.kind == EXTERNAL_SECRET}
+    kept = (KeepValues(key.namespace, key.name) for key in keys if key.kind == "Secret" and key.namespace in with_generators)
+    return {"done": [*map(MakeNamespace, namespaces), *copies, *kept, *([AddCustomDns(), RestartCoreDns()] if CUSTOM_DNS in keys else [])]}
 
 
 _WORDS_OF_SETTINGS = {**_WORDS, "moves": "copies the objects in `copies`"}
-SEED_TASKS += (Method(COPY_SETTINGS, _copy_settings, nothing_to_undo, words=_WORDS_OF_SETTINGS, kind="task"),)
+SEED_TASKS += (_copying_task(COPY_SETTINGS, _copy_settings, words=_WORDS_OF_SETTINGS),)

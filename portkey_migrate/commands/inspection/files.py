@@ -25,7 +25,6 @@ from portkey_migrate.commands.inspection.machine_settings import Setting, common
 from portkey_migrate.commands.inspection.machines import Machine
 from portkey_migrate.commands.inspection.memory import memory_lines
 from portkey_migrate.commands.inspection.order import SOAK
-from portkey_migrate.commands.inspection.overrides import PODS, SERVICES
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
 from portkey_migrate.commands.inspection.products import LONGHORN, unusual_names
 from portkey_migrate.commands.inspection.running_versions import kubernetes_for_talos
@@ -146,8 +145,8 @@ def _k3s(home: Home) -> Iterator[str]:
 def _new_cluster(home: Home) -> Iterator[str]:
     """What a Talos cluster needs that `migrate` creates."""
     yield entry("vip", decide("a free address of your network for the API server"), "must differ from the address of K3s")
-    yield entry("pods", PODS, "must differ from K3s; it cannot be changed later")
-    yield entry("services", SERVICES)
+    for key, choice in zip(("pods", "services"), home.new_networks, strict=True):
+        yield entry(key, str(choice.network), f"{choice.why_other or 'as on K3s'}; it cannot be changed later")
     yield entry("talos", PROPOSED_TALOS)
     yield entry("kubernetes", *kubernetes_for_talos(home))
     yield "machines: # for each Talos machine; a node can have its own values"

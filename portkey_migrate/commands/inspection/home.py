@@ -10,6 +10,7 @@ from typing import Any
 
 from portkey_migrate.apps.assignment.assignment import Assignment, propose
 from portkey_migrate.apps.assignment.objects import CLAIM
+from portkey_migrate.apps.network.cluster_networks import networks_of_nodes
 from portkey_migrate.apps.network.dhcp_servers import serves_dhcp
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.nodes.architectures import BuildReader
@@ -21,6 +22,7 @@ from portkey_migrate.commands.inspection.apps import FoundApp, describe_apps
 from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.machine_facts import MachineFacts
 from portkey_migrate.commands.inspection.machines import Machine, machine_of
+from portkey_migrate.commands.inspection.networks import Choice, choose_for_talos, networks_of
 from portkey_migrate.commands.inspection.order import SOAK, at_once, nodes_named_by_apps, search_for, with_other_names
 from portkey_migrate.commands.inspection.products import LOCAL_PATH, LONGHORN, NFS, NONE, Products, components, recognize
 from portkey_migrate.core.cluster.names import CEPH_RBD
@@ -154,6 +156,27 @@ class Home:
         return self.target is None and (len(self.machines) > 1 or self.all_at_once)
 
     @cached_property
+    def new_networks(self) -> tuple[Choice, Choice]:
+        """For the Pods and the Services of a Talos that the plan creates."""
+        return choose_for_talos(self.source, run_together=not self.all_at_once)
+
+    @cached_property
+    def networks_on_talos(self) -> dict[IPv4Network, IPv4Network | None]:
+        """The two networks of K3s, each with that of Talos. None: it is not known."""
+        of_talos: Sequence[IPv4Network | None] = [None, None]
+        if self.converts_machines:
+            of_talos = [choice.network for choice in self.new_networks]
+        elif self.target is not None and networks_of_nodes(self.target.all("Node")):
+            of_talos = networks_of(self.target)
+        return dict(zip(networks_of(self.source), of_talos, strict=True))
+
+    @cached_property
+    def shared_service_network(self) -> IPv4Network | None:
+        """The Service network, if both clusters have the same."""
+        services = networks_of(self.source).services
+        return services if self.networks_on_talos[services] == services else None
+
+    @cached_property
     def missing(self) -> list[str]:
         """Components that run on K3s and not on Talos."""
         there = components(self.on_talos)
@@ -210,6 +233,7 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     if home.order.obstacle:
         yield home.order.obstacle
     yield from _stopped_dhcp_servers(home)
+    yield from _other_networks(home)
     for old, new in home.order.node_names.items() if home.converts_machines else ():
         yield f"Apps that select {old} by name run on {new[0]} afterwards (`node-names`), because {old} can get Talos only after they have moved."
     if soaks := home.order.soaks_with_two_control_planes:
@@ -230,6 +254,12 @@ def left_out(home: Home, copied: Collection[ObjectKey] = ()) -> Iterator[str]:
     if home.source.unread:
         unread = [f"{kind} ({reason})" for kind, reason in home.source.unread.items()]
         yield f"The plan is made without the objects of these kinds, which could not be listed: {', '.join(unread)}."
+
+
+def _other_networks(home: Home) -> Iterator[str]:
+    for choice in home.new_networks if home.converts_machines else ():
+        if choice.why_other:
+            yield f"Talos gets the network {choice.network}, because {choice.why_other}. `migrate preflight` names the settings that need it."
 
 
 def _stopped_dhcp_servers(home: Home) -> Iterator[str]:

@@ -9,13 +9,14 @@ from typing import Any, NamedTuple
 from portkey_migrate.apps.assignment.objects import annotations_of, labels_of, short_kind
 from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
-from portkey_migrate.apps.platform.seed import GITOPS_KEYS, SEALED_SECRETS_KEY
+from portkey_migrate.apps.platform.seed import GITOPS_KEYS
+from portkey_migrate.apps.secrets.writers import SEALING_KEY
 from portkey_migrate.apps.workloads.pod_security import needs_privileged
 from portkey_migrate.commands.inspection import cilium, monitoring, platform_services, rook
 from portkey_migrate.commands.inspection.home import Home, describe, gives_addresses
 from portkey_migrate.commands.inspection.other_components import OtherComponent, other_components
 from portkey_migrate.commands.inspection.overrides import overrides_of
-from portkey_migrate.commands.inspection.products import COMPONENTS, LONGHORN, MONITORING, ROOK, STORAGE, Component, components
+from portkey_migrate.commands.inspection.products import COMPONENTS, LONGHORN, MONITORING, ROOK, STORAGE, Component, component_of, components
 from portkey_migrate.commands.inspection.releases import Release, deployer_of, releases_of
 from portkey_migrate.commands.inspection.running_versions import downgrades
 from portkey_migrate.commands.inspection.settings import Settings
@@ -205,7 +206,7 @@ def tasks(home: Home) -> Iterator[Item]:
     if home.generated_secrets:
         yield Item({"task": "seed-global-secrets"}, "before their generator, which would make new passwords")
     yield from _copy_task("copy-what-charts-name", settings.for_charts, "their values name these objects")
-    yield from _keys(home, found)
+    yield from _keys(home)
     components_wanted = [*wanted(home), ROOK]
     firsts = {release.component.name: release for release in reversed(found) if release.component in components_wanted}
     if "cert-manager" in firsts and any(_ISSUED & annotations_of(secret).keys() for secret in home.source.all("Secret")):
@@ -340,15 +341,17 @@ def _helm(release: Release, home: Home) -> list[str]:
     return ["helm", "upgrade", "--install", release.name, *chart, *options, *monitoring.stopping_options(release, home), "--kube-context", "{target}"]
 
 
-def _keys(home: Home, found: list[Release]) -> Iterator[Item]:
+def _keys(home: Home) -> Iterator[Item]:
     """The tasks for Secrets in Git that are encrypted, with SOPS or as SealedSecrets."""
     on_talos = {secret["metadata"]["name"] for secret in home.on_talos.all("Secret")}
-    sealed = {secret["metadata"]["name"] for secret in home.source.all("Secret") if SEALED_SECRETS_KEY in labels_of(secret)} - on_talos
+    sealed = [secret["metadata"] for secret in home.source.all("Secret") if SEALING_KEY in labels_of(secret)]
     if sealed or any(value_at(kustomization, "spec.decryption.secretRef") for kustomization in home.source.all("Kustomization")):
-        yield Item({"task": GITOPS_KEYS}, "the keys that decrypt the Secrets in Git")
-    if sealed and not any(release.component.name == "sealed-secrets" for release in found):
-        question = "Does Sealed Secrets on Talos run in the same namespace as on K3s, and have you restarted it?"
-        yield Item({"task": "sealed-secrets-has-its-keys", "ask": question}, "it reads its keys when it starts")
+        yield Item({"task": GITOPS_KEYS}, "the keys that decrypt the Secrets in Git; it runs again when K3s has a new one")
+    controllers = (found for found in home.on_talos.all("Deployment") if component_of(found) == "sealed-secrets")
+    elsewhere = {found["metadata"]["namespace"] for found in controllers} - {key["namespace"] for key in sealed}
+    if elsewhere and any(key["name"] not in on_talos for key in sealed):
+        question = f"Have you copied the keys of Sealed Secrets on Talos from {sealed[0]['namespace']} to {min(elsewhere)}, and restarted it?"
+        yield Item({"task": "sealed-secrets-has-its-keys", "ask": question}, "it reads only the keys in its own namespace")
 
 
 def _needs_ceph(home: Home) -> bool:

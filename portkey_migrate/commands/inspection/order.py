@@ -22,6 +22,7 @@ from portkey_migrate.data.discovery import pod_specs
 from portkey_migrate.moves.order.needs import Needs
 from portkey_migrate.moves.order.search import Order, Search
 from portkey_migrate.moves.proposed_methods import Proposal
+from portkey_migrate.traffic.tunnels import way_to_the_ingress
 
 SOAK = 48 * 3600.0
 
@@ -36,16 +37,18 @@ def search_for(
     """`machines`: those to convert, each with the id of its VM or 0."""
     methods = {app.name: proposals[app.name].method for app in apps}
     deployers = {app.name: assignment.apps[app.name].deployed_by[:1] or app.name for app in apps}
+    turns_by_needs = {app.name: _turn_by_needs(app.name, assignment) for app in apps}
 
     def risk(app: FoundApp) -> tuple[object, ...]:
         """Tunnels and other singletons come last, because all users can depend on them."""
         method, size = methods[app.name], sum(quantity(claim.size) for claim in app.claims)
-        return method == "singleton", method != "stateless", bool(proposals[app.name].databases), bool(app.nodes or app.folders), size, app.name
+        turn = turns_by_needs[app.name]
+        return turn, method == "singleton", method != "stateless", bool(proposals[app.name].databases), bool(app.nodes or app.folders), size, app.name
 
     by_risk, shared = [app.name for app in sorted(apps, key=risk)], Counter(deployers.values())
     # A Kustomization or Application is paused from the move of its first app until the commit of its last one.
     turns = {deployers[name]: n for n, name in enumerate(by_risk)}
-    together = sorted(by_risk, key=lambda name: turns[deployers[name]])
+    together = sorted(by_risk, key=lambda name: (turns_by_needs[name], turns[deployers[name]]))
     # The first app shows most if it runs, and has data and users.
     simple = {app.name for app in apps if app.claims and app.hosts and not (app.nodes or app.folders or proposals[app.name].databases)}
     entries = {
@@ -59,7 +62,15 @@ def search_for(
     small = sorted(by_risk, key=lambda name: (gigabytes[name], name not in simple))
     needed = needed_by_others(assignment)
     first = sorted(small, key=lambda name: (needed[name], not needs.apps[name].on_k3s, methods[name] == "singleton", shared[deployers[name]]))
-    return Search(needs, [*machines], together, first)
+    return Search(needs, [*machines], together, sorted(first, key=turns_by_needs.__getitem__))
+
+
+def _turn_by_needs(app: str, assignment: Assignment) -> int:
+    """External Secrets on Talos can log in at a store only once that runs there. A tunnel on Talos needs the routes of all apps."""
+    workloads = assignment.apps[app].workloads
+    if any(caller not in assignment.index.workloads for key in workloads for caller in assignment.token_logins.get(key, ())):
+        return -1
+    return int(way_to_the_ingress(assignment.apps[app], assignment) is not None)
 
 
 def needed_by_others(assignment: Assignment) -> dict[str, int]:

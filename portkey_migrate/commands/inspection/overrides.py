@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from portkey_migrate.apps.assignment.platform_parts import main_image
 from portkey_migrate.apps.gitops.argocd.folder import DEPLOYS_APPS
+from portkey_migrate.apps.network.cluster_networks import FIXED_PLACES
 from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.commands.inspection import monitoring, rook
 from portkey_migrate.commands.inspection.addresses import kept, of_machines
@@ -26,9 +27,6 @@ from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.yaml_writer import decide
 from portkey_migrate.systems.helm import address_requests, load_balancer_classes, texts_in
 
-#: The networks of Pods and of Services: the defaults of K3s, each with what `migrate init` proposes for Talos.
-PODS, SERVICES = "10.44.0.0/16", "10.45.0.0/16"
-_NETWORKS = {"10.42.0.0/16": PODS, "10.43.0.0/16": SERVICES}
 _ADDRESS = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?:/\d{1,2})?(?!\.?\d)")
 _PATH_OF_K3S = re.compile(r"/(?:var/lib|etc)/rancher|/run/k3s|k3s\.io/")
 _FOLDER = re.compile(r"(^|\.)(kubeletRootDir|kubeletDir)$")
@@ -53,7 +51,9 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
     values = flatten(release.values)
     replaced = {value_at(service, CLASS) for service in home.source.all("Service") if not private_class(service)}
     classes = [path for path, name in load_balancer_classes(release.values).items() if name in replaced]
-    found = {path: _address_on_talos(path, values[path], home) for path in (*address_requests(release.values), *classes)}
+    cluster_ips = [path for path in values if home.shared_service_network and re.search(r"(?i)clusterIPs?$", path)]
+    requests = (path for path in address_requests(release.values) if path not in cluster_ips)
+    found = {path: _address_on_talos(path, values[path], home) for path in (*requests, *classes)}
     for path, value in values.items():
         if value and release.component.name in GITOPS and (root := DEPLOYS_APPS.match(path)):
             found[root[0]] = Override(None, "could start apps before their turn")
@@ -61,7 +61,7 @@ def overrides_of(release: Release, home: Home) -> dict[str, Override]:
             found[path] = Override(value=False, reason="Talos has no Prometheus operator yet")
         elif value and path == "csi-driver-nfs.externalSnapshotter.enabled" and "snapshot-controller" in components(home.source):
             found[path] = Override(value=False, reason="Talos has a snapshot controller by then")
-        elif value and path not in found and (override := _override(path, value, home)):
+        elif value and path not in (*found, *cluster_ips) and (override := _override(path, value, home)):
             found[path] = override
     prefix = f"{release.chart}." if release.folder else ""
     for path, value, reason in _needed_on_talos(release, home) if release.has_usual_chart else ():
@@ -121,8 +121,9 @@ def _override(path: str, value: Any, home: Home) -> Override | None:
     if _FOLDER.search(path):
         return Override(None, "Talos has the usual folder")
     texts, traces = list(texts_in(value)), traces_of_k3s(value, home)
-    if traces and home.converts_machines and texts == value and traces <= _NETWORKS.keys() and all(map(_ADDRESS.fullmatch, texts)):
-        return Override([_NETWORKS.get(text, text) for text in texts], "with the networks of Talos in migration.yaml")
+    on_talos = {str(old): str(new) for old, new in home.networks_on_talos.items() if new is not None}
+    if traces and texts == value and traces <= on_talos.keys() and all(map(_ADDRESS.fullmatch, texts)):
+        return Override([on_talos.get(text, text) for text in texts], "with the networks of Talos")
     if re.search("nodeSelector|ffinity|nodeName", path):
         traces |= {"k3s", *(machine.name for machine in home.machines)}.intersection(texts)
     reasons = [f"it names {', '.join(sorted(traces))} of K3s"] if traces else []
@@ -139,14 +140,21 @@ def traces_of_k3s(value: Any, home: Home) -> set[str]:
     own = list(_networks_of_k3s(home)) if addresses else []
     for address in addresses:
         with suppress(ValueError):
-            traces |= {address} if any(map(IPv4Network(address, strict=False).subnet_of, own)) else set()
+            network = IPv4Network(address, strict=False)
+            traces |= {address} if any(map(network.subnet_of, own)) and not _is_the_same_on_talos(network, home) else set()
     return traces - kept(home) if traces else traces
 
 
+def _is_the_same_on_talos(network: IPv4Network, home: Home) -> bool:
+    """Whether it is a whole network of the cluster, or the address of its API server or its DNS, and Talos has that network too."""
+    services = home.shared_service_network
+    fixed = [IPv4Network(services.network_address + place) for place in FIXED_PLACES.values()] if services else []
+    return home.networks_on_talos.get(network) == network or network in fixed
+
+
 def _networks_of_k3s(home: Home) -> Iterator[IPv4Network]:
-    services = home.source.all("Service")
-    inside = [*(value_at(node, "spec.podCIDR") for node in home.source.all("Node")), *(value_at(service, "spec.clusterIP") for service in services)]
-    outside = [*(machine.address for machine in home.machines), *(address for service in services for address in published_addresses(service))]
-    for text in {*_NETWORKS, *(f"{str(address).partition('/')[0]}/16" for address in inside), *outside, *home.api_addresses} - {"127.0.0.1"}:
+    published = (address for service in home.source.all("Service") for address in published_addresses(service))
+    yield from home.networks_on_talos
+    for text in {*(machine.address for machine in home.machines), *published, *home.api_addresses} - {"127.0.0.1"}:
         with suppress(ValueError):
             yield IPv4Network(text, strict=False)

@@ -18,6 +18,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.pools import LOAD_BALANCERS, can_move
+from portkey_migrate.traffic.tunnels import way_to_the_ingress
 
 #: The task that waits for the operator's Talos cluster.
 TALOS_RUNS = "talos-runs"
@@ -183,9 +184,18 @@ def _end(home: Home, machines: Sequence[str]) -> Iterator[Row]:
 
 
 def _wave(home: Home, apps: Sequence[str]) -> Iterator[Row]:
-    """Only apps without data share a row before the soak, because they have no downtime."""
-    for is_stateless, names in groupby(apps if len(apps) > 1 else (), lambda name: home.proposals[name].method == "stateless"):
+    """Only apps without data share a row before the soak, because they have no downtime. A tunnel has a row of its own."""
+    assigned = home.assignment.apps
+    tunnels = [name for name in apps if way_to_the_ingress(assigned[name], home.assignment) is not None]
+    for is_shared, names in groupby(apps if len(apps) > 1 else (), lambda name: home.proposals[name].method == "stateless" and name not in tunnels):
         items = [Item({"app": name, "to": "protected"}) for name in names]
-        yield from (items[n : n + _APPS_IN_A_ROW] for n in range(0, len(items), _APPS_IN_A_ROW)) if is_stateless else items
+        if is_shared:
+            yield from (items[n : n + _APPS_IN_A_ROW] for n in range(0, len(items), _APPS_IN_A_ROW))
+            continue
+        for item in items:
+            if [item.values["app"]] == tunnels[:1]:
+                later = (name for name in apps[apps.index(tunnels[0]) + 1 :] if assigned[name].routes)
+                yield from (Item({"app": name, "to": "prepared"}, f"{tunnels[0]} needs its routes on Talos") for name in later)
+            yield item
     commits = [Item({"app": name}) for name in apps]
     yield from [commits] if len(apps) > 1 else commits

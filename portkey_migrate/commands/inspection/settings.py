@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import Object, labels_of, short_kind
@@ -12,6 +12,7 @@ from portkey_migrate.apps.network.routes import GATEWAY_API
 from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import in_order
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS
+from portkey_migrate.apps.secrets.writers import original_of
 from portkey_migrate.commands.inspection import cilium, platform_services, rook
 from portkey_migrate.commands.inspection.home import Home, describe
 from portkey_migrate.commands.inspection.overrides import traces_of_k3s
@@ -63,6 +64,7 @@ _NO_SETTING = re.compile(
 _GATEWAY_SWITCH = re.compile(r"(?i)gateway-?api|kubernetesGateway")
 _NEEDED = ("Secret", "ConfigMap", "ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 _MAKERS = ("ExternalSecret", "SealedSecret", "Certificate", "Issuer", "SecretStore")
+_GENERATORS = ".generators.external-secrets.io"
 
 
 def _gateway_definitions(home: Home, releases: Sequence[Release]) -> list[ObjectKey]:
@@ -99,8 +101,12 @@ class Settings:
         named.update(key for key in self._assignment.index.of_kind("StorageClass") if self._is_served_by_rook(self._content(key)))
         self.for_charts = sorted(key for key in named if self._is_missing(key) and (key.kind != "StorageClass" or self._can_copy(key)))
         own = [key for key in self._assignment.keys("platform") if self._is_setting(key) and self._is_missing(key)]
+        own += (key for key in self._assignment.keys("unassigned", "Certificate") if self._is_setting(key) and self._is_missing(key))
         from_a_file = cilium.with_new_addresses(home)
-        wanted = self._with_needs([*filter(self._can_copy, own), *self.for_charts]).difference(self.for_charts, from_a_file)
+        wanted = self._with_needs([*filter(self._can_copy, own), *self.for_charts])
+        wanted |= self._with_needs(self._secrets_made_by(wanted))
+        wanted.difference_update(self.for_charts, from_a_file)
+        wanted.update(self._originals_of_mirrors())
         wanted.update(platform_services.added_by_hand(home, releases))
         self.copied = [ObjectKey.parse(name) for name in in_order(sorted(map(str, wanted)))]
         self._left = [key for key in own if key not in wanted and key not in (*self.for_charts, *from_a_file)]
@@ -119,6 +125,18 @@ class Settings:
             yield "A backup target that was set in the UI of Longhorn is left behind. Until Talos has one, its RecurringJobs make no backups."
         if CUSTOM_DNS in self.copied:
             yield "coredns-custom is added to the Corefile of Talos. `talosctl upgrade-k8s` can reset that file."
+
+    def _secrets_made_by(self, makers: Collection[ObjectKey]) -> list[ObjectKey]:
+        """Without its Secret, a Certificate would be issued again, and an ExternalSecret would generate new values."""
+        secrets = (key for key in self._assignment.index.of_kind("Secret") if self._is_missing(key))
+        return [key for key in secrets if any(short_kind(other) in _MAKERS and other in makers for other in self._assignment.companions_of(key))]
+
+    def _originals_of_mirrors(self) -> set[ObjectKey]:
+        """They come before any mirror. What makes the Secret of an app comes with that app."""
+        objects, places = self._assignment.objects, self._assignment.places
+        originals = {original_of(objects[key]) for key in self._assignment.index.of_kind("Secret")}
+        missing = {key for key in originals if key is not None and key in objects and self._is_missing(key)}
+        return missing | self._with_needs(key for key in missing if not places[key].apps)
 
     def _may_lose_backup_target(self, releases: Sequence[Release]) -> bool:
         """Whether Longhorn has a backup target that no values name, or does not tell."""
@@ -191,6 +209,7 @@ class Settings:
                     secret for secret in self._assignment.index.of_kind("Secret") if secret.namespace == store and ".helm." not in secret.name
                 )
             needs = {need for need in needs - found if need.kind in _NEEDED or (short_kind(need) in _MAKERS and self._can_copy(need))}
+            needs |= {need for need in self._assignment.companions_of(key) if need.kind.endswith(_GENERATORS)} - found
             waiting += (
                 need for need in needs if self._is_missing(need) and not (need.kind == "Certificate" and need in self._assignment.index.owners)
             )

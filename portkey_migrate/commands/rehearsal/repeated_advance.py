@@ -66,7 +66,7 @@ def advance_to(rehearsal: Rehearsal, subject: str) -> bool:
         return False
     for task in rehearsal.plan.tasks.values():
         method = methods.METHODS.get(task.method)
-        if method is not None and (method.expires_after or method.expiry_checks) and rehearsal.state_of(f"task/{task.name}") == "done":
+        if method is not None and method.ages and rehearsal.state_of(f"task/{task.name}") == "done":
             rehearsal.run_command("advance", "task", task.name)
     return True
 

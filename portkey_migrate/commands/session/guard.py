@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from portkey_migrate.apps.fence import Fence, close_fence
+from portkey_migrate.apps.objects.health import UNHEALTHY, objects_are_healthy, subject_of_the_platform
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.running_app import pods_are_ready, pods_of, runs_only_on_k3s
 from portkey_migrate.apps.workloads.scaling import scale
@@ -19,7 +20,7 @@ from portkey_migrate.commands.session.notifications import Notifications
 from portkey_migrate.core.errors import MigrateError, Refused, UnfinishedMove, Unreachable
 from portkey_migrate.core.hints import arguments
 from portkey_migrate.core.model import AppInventory
-from portkey_migrate.core.model.tasks import REFRESH_TASK
+from portkey_migrate.core.model.tasks import COPY_SETTINGS, REFRESH_TASK
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import guard_file, lock, outages
 from portkey_migrate.journal.guard_file import DOWN, LEFT_DOWN, GuardRecord
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from portkey_migrate.journal.rows import Subject
 
 _RESTART = 30.0  # seconds for which an app may not answer, for example while its Pod restarts
+_PLATFORM = "platform"  # in the place of a subject
 #: The key and the title of a finding about an app's answers.
 _FINDINGS = {
     Severity.CHANGED: ("changed", "{} answers otherwise than before its move"),
@@ -96,6 +98,11 @@ class Guard:
         except MigrateError as error:
             self.errors += [] if type(error) in (Refused, UnfinishedMove) else [error]  # relays are not compared while an app moves
             unchecked.append(f"{REFRESH_TASK}:")
+        try:
+            add(self._platform())
+        except MigrateError as error:
+            self.errors.append(error)
+            unchecked.append(f"{_PLATFORM}:")
         self.is_wrong = any(finding.is_wrong for finding in findings)
         unsent = self._tell()
         told = {finding.key for finding in findings if finding.message not in unsent}
@@ -158,6 +165,12 @@ class Guard:
             message = Message("problem", "The relays are out of date", "\n".join(lines))
             yield Finding(f"{REFRESH_TASK}:{message.text}", message, is_wrong=any(part.is_wrong for part in found))
 
+    def _platform(self) -> Iterator[Finding]:
+        """It matters once an app depends on it."""
+        subjects = self.viewer.subjects
+        if self.checked and any(task.method == COPY_SETTINGS for task in subjects.journal.subjects()):
+            yield from _unhealthy(_PLATFORM, "the platform", subjects.phase_context(subject_of_the_platform(subjects.plan)))
+
     def _moved_apps(self) -> list[Subject]:
         """The apps that Talos serves. An app that is moving now is left to the command that moves it. A commit can stay stopped for days."""
         journal = self.viewer.subjects.journal
@@ -180,6 +193,7 @@ class Guard:
         self._lacks_dns |= bool(of_names) and inventory.serves_dns
         yield from of_names
         yield from _answers(subject, context)
+        yield from _unhealthy(subject.id, name, context)
         if "source" not in context.sides:
             return
         source, _ = platforms.clusters_of(inventory.platforms)
@@ -226,6 +240,16 @@ def _answers(subject: Subject, context: Context) -> Iterator[Finding]:
         advice = _without_pods(context) if severity == Severity.DOWN else ""
         text = f"{result.message}." + (advice or (f" Likely remedy: {remedy}." if remedy else ""))
         yield Finding(f"{subject.id}:{key}", messages.problem(subject.id, title.format(subject.name), text), is_wrong=severity > Severity.CHANGED)
+
+
+def _unhealthy(subject: str, name: str, context: Context) -> Iterator[Finding]:
+    result = objects_are_healthy(context)
+    if result.verdict == "not-yet":
+        result = repeat_until_final(context, partial(objects_are_healthy, context), objects_are_healthy.timeout)
+    if texts := result.values.get(UNHEALTHY):
+        commands = "".join(f"\n{line}" for line in result.remedies)
+        message = messages.problem(subject, f"An object of {name} is not healthy on Talos", f"{'; '.join(texts)}.{commands}")
+        yield Finding(f"{subject}:{UNHEALTHY}", message, is_wrong=True)
 
 
 def _names(subject: Subject, context: Context, patience: float) -> Iterator[Finding]:

@@ -72,6 +72,13 @@ FINDINGS: dict[str, Row] = {
     "dhcp": Loss(6, "a DHCP server that is down while a machine first starts Talos", "workload or program"),
     "next-conversion": Risk(6, "what the next conversion would refuse, in a `migrate preflight` of the whole plan", None),
     "kube-vip": Risk(6, "a kubeconfig with the address of kube-vip, when two servers become one", None),
+    "networks": Loss(6, "a setting that names a network or an address of K3s, which is another one on Talos", "network or address"),
+    "unhealthy": Risk(6, "an object that is ready on K3s and not on Talos", "object"),
+    "regenerated": Risk(6, "a generated value that each change of its ExternalSecret replaces", "ExternalSecret"),
+    "settings": Risk(6, "a key, a certificate or a setting of the platform that Talos lacks, or has with other values", "object"),
+    "mirrors": Loss(6, "the updates of a mirrored Secret whose original Talos lacks", "original"),
+    "tunnel-origins": Risk(6, "a route that a tunnel on Talos cannot reach, because its app is `planned`", "the other app"),
+    "token-reviews": Loss(6, "logins with the token of a ServiceAccount, while the two apps run on different clusters", "the other app or store"),
 }
 
 

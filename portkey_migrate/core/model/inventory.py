@@ -120,7 +120,7 @@ class NetworkNeeds:
     udp_services: tuple[str, ...] = ()  # "namespace/name" of its Services with a port that is not TCP
     udp_calls: tuple[str, ...] = ()  # the same for the Services of other apps that its settings name
     cluster_ips: Mapping[str, str] = field(default_factory=dict)  # that it names or fixes → "namespace/name" of their Service
-    pod_networks: tuple[str, ...] = ()  # the private networks that its settings name, if Pods of K3s are in one of them
+    pod_networks: tuple[str, ...] = ()  # only earlier releases record it
     callers: tuple[str, ...] = ()  # "KIND namespace/name" of the other workloads whose settings name one of its Services
 
 
@@ -217,7 +217,7 @@ class AppInventory:
     applications: tuple[str, ...]  # its names in GitOps, for example those of its Argo CD Applications on each cluster
     members: tuple[Member, ...]  # in start order
     hosts: tuple[Host, ...]  # (): it has no route
-    secrets: tuple[str, ...]  # "namespace/name" of those that the members use, without TLS Secrets
+    secrets: tuple[str, ...]  # "namespace/name" of those that the members use and of `generated`, without TLS Secrets
     source_address: str  # IP of the source's ingress; "": it has none, and the app has no hosts
     target_address: str  # IP of the target's ingress; "": it has none yet
     volumes: tuple[Volume, ...] = ()  # of the members, in start order
@@ -246,6 +246,8 @@ class AppInventory:
     adoption: Adoption | None = None  # None: it was read from K3s
     timezone: str = ""  # of K3s, which the copies of its workloads get; "": the plan has named none
     zone_mounts: tuple[str, ...] = ()  # "KIND/namespace/name" of the workloads whose copies have the files of that zone from a ConfigMap
+    generated: tuple[str, ...] = ()  # "namespace/name" of the Secrets that would get new values from their controller on Talos
+    healthy: tuple[tuple[str, str], ...] = ()  # "KIND/namespace/name" of a custom resource, and a condition that holds on K3s
 
     def address_of(self, host: Host, side: str) -> str:
         """The address at which a cluster served a host when the move began; "" if it is unknown."""

@@ -5,7 +5,7 @@ Items are moved in the plan's order, those of an inner list in parallel. The com
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -19,7 +19,7 @@ from portkey_migrate.core.model.tasks import EXPORTED, OwnCommand
 from portkey_migrate.core.text import listed
 from portkey_migrate.journal.rows import Subject
 from portkey_migrate.journal.stored_texts import Purpose
-from portkey_migrate.moves import kinds
+from portkey_migrate.moves import kinds, methods
 from portkey_migrate.moves.engine import questions
 from portkey_migrate.moves.engine.entry_checks import fix_comment
 from portkey_migrate.moves.engine.questions import ask
@@ -233,8 +233,8 @@ class Phases:
 
     def _begin_items(self, phase: Phase, todo: Sequence[PhaseItem]) -> list[str]:
         """Everything that is asked or refused once for all items of a group."""
-        methods = [self.subjects.method(self.subjects.find(item.subject)) for item in todo]  # raises `NoMethod` before the phase opens
-        if any(method.connects for method in methods):
+        of_items = [self.subjects.method(self.subjects.find(item.subject)) for item in todo]  # raises `NoMethod` before the phase opens
+        if any(method.connects for method in of_items):
             self.subjects.connect()  # the first run asks the operator to confirm the clusters: once, not in each thread
         commands = self._own_commands(todo)
         if any("{target}" in word for command in commands for word in command.words):
@@ -243,7 +243,12 @@ class Phases:
         questions.confirm_commands(commands, "advance", self.journal, self.subjects.ports.operator, self.transitions.say, later)
         if self._state(phase.id) == PENDING:
             self._enter(phase, OPEN)
-        return self._renew_results() if any(self._needs_fresh_results(self.subjects.find(item.subject)) for item in todo) else []
+        subjects = [self.subjects.find(item.subject) for item in todo]
+        if any(map(self._needs_fresh_results, subjects)):
+            return self._renew_results(self.journal.subjects())
+        is_before_an_app = not self.journal.open_transitions() and any(app.kind == "app" and app.state in ("planned", "prepared") for app in subjects)
+        copying = {name for name, method in methods.METHODS.items() if method.follows_k3s}
+        return self._renew_results(task for task in self.journal.subjects() if is_before_an_app and task.method in copying)
 
     def _needs_fresh_results(self, subject: Subject) -> bool:
         """Whether snapshots must not be too old: before a machine is converted, and before an app with data is prepared."""
@@ -281,9 +286,9 @@ class Phases:
                     out.append(result)
         return out
 
-    def _renew_results(self) -> list[str]:
-        """Repeats finished tasks whose results are too old, such as snapshots."""
-        expired = [subject.id for subject in self.journal.subjects() if self.subjects.has_expired(self.subjects.find(subject.id))]
+    def _renew_results(self, among: Iterable[Subject]) -> list[str]:
+        """Repeats finished tasks whose results are too old, such as snapshots, or the copies of keys."""
+        expired = [subject.id for subject in among if self.subjects.has_expired(self.subjects.find(subject.id))]
         return [line for id_ in expired for line in self.transitions.advance(id_).lines]
 
     # ---- states ----

@@ -191,7 +191,7 @@ class Sender:
             return row.change or self._make_change(item, seen)
         assert row.change is not None  # noqa: S101 (the row of an undo is created with its change)
         if row.change.call == "delete":
-            return undos.delete_with_uid(self.run.journal, row, row.change, seen)
+            return item.step.delete_to_send(undos.delete_with_uid(self.run.journal, row, row.change, seen), seen)
         if (
             item.step.on_rollback in (OnRollback.UNDO_ANY_VALUE, OnRollback.UNDO_UNLESS_DELETED)
             and seen.object is not None

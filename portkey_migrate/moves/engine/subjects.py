@@ -309,8 +309,8 @@ class _RecordedMigration(Migration):
     def passed_entry_check(self, subject: str, check: str) -> CheckResult | None:
         return self._subjects.journal.passed_entry_check(subject, check)
 
-    def sent_rows(self) -> Sequence[Row]:
-        return self._subjects.journal.sent_rows()
+    def sent_rows(self, kind: str = "") -> Sequence[Row]:
+        return self._subjects.journal.sent_rows(kind)
 
     def stranded(self) -> Mapping[str, str]:
         return self._subjects.stranded_apps(self._source())

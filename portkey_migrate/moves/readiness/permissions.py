@@ -114,7 +114,9 @@ def optional_permissions(context: Context) -> list[Permission]:
     roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
     refused = "Talos refuses the copy of a role or binding that grants more than this role has"
     grants = [Permission(verb, "target", kind, without_it=refused) for verb in ("bind", "escalate") for kind in roles]
+    with_conditions = {ObjectKey.parse(name).kind for name, _ in inventory_of(context).healthy}
     return [
+        *(Permission("list", "target", kind, without_it="its conditions are not compared with K3s") for kind in sorted(with_conditions)),
         *events,
         *logs,
         drivers,

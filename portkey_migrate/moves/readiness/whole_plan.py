@@ -9,13 +9,15 @@ from portkey_migrate.apps.assignment.selection import selectors_by_name
 from portkey_migrate.apps.gitops.argocd.applications import applications_of_apps
 from portkey_migrate.apps.gitops.argocd.copies import COPY_APPLICATIONS
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
+from portkey_migrate.apps.objects.health import health_of_app, health_of_the_platform
+from portkey_migrate.apps.platform.later_settings import settings_that_would_end
 from portkey_migrate.apps.platform.provided import task_for_method, tasks_before
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD
 from portkey_migrate.core.errors import Blocked, Unreachable, Usage
 from portkey_migrate.core.hints import FileEdit, Fix, file_lines
-from portkey_migrate.core.model import Plan
+from portkey_migrate.core.model import AppInventory, Plan
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, unknown, warn, worst_of
 from portkey_migrate.core.text import listed
@@ -30,7 +32,19 @@ _CASE = "test_whole_plan.py::test_no_machine_is_converted_for_a_plan_that_cannot
 
 @check(real_case=_CASE, reads=("source",), sources=_SOURCES)
 def everything_is_assigned(context: Context) -> CheckResult:
-    """Each workload, claim and route of K3s moves with an app, is part of the platform, or is left behind by the plan."""
+    """Each workload, claim and route of K3s moves or is left behind by the plan. Talos has the newest keys and settings, and all are healthy."""
+    result = _unassigned(context)
+    if not result.passes or context.plan.all_at_once is not None or not context.has_target:
+        return result
+    results = [*settings_that_would_end(context), health_of_the_platform(context)]
+    for subject in (f"app/{name}" for name in context.plan.apps):
+        inventory = context.migration.recorded(subject) if context.migration.reached(subject, "routed") else None
+        results += [health_of_app(subject, inventory, context)] if isinstance(inventory, AppInventory) else []
+    waiting = next((found for found in results if found.verdict == "not-yet"), None)
+    return waiting or worst_of([found for found in results if found.verdict != "ok"], result)
+
+
+def _unassigned(context: Context) -> CheckResult:
     try:
         unassigned = context.migration.unassigned()
     except Blocked as error:

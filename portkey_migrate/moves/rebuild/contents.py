@@ -13,6 +13,7 @@ from portkey_migrate.apps.network.route_addresses import published_addresses
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
 from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import rule_of
+from portkey_migrate.apps.secrets.writers import Values, values_of
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
 from portkey_migrate.core.cluster.names import JOURNAL_SECRET, MADE_BY
 from portkey_migrate.core.model import value_at
@@ -80,6 +81,10 @@ class Contents:
         return sorted(
             key for key in {*only_here, *incomplete, *self._engine.needed_to_read_git(self.cluster)} if key in self.cluster and key.name != ROOT
         )
+
+    def generated(self) -> list[ObjectKey]:
+        """The Secrets that a new cluster would generate anew, so that they would not fit the backups."""
+        return [key for key in self._lasting if key.kind == "Secret" and values_of(self.cluster[key], self._index, "target") is Values.KEPT]
 
     def from_elsewhere(self) -> list[ObjectKey]:
         """The workloads and routes that no GitOps engine deploys. Those of a Helm release are given as that release."""

@@ -68,7 +68,8 @@ def rebuild_of(
     contents, root = Contents(cluster, engine, folder.deploys if folder else ()), folder.root if folder else _root_in(cluster, engine)
     deployer = root or next((cluster[key] for key in sorted(cluster) if key.kind in engine.folder_kinds), None)
     platform = Platform(tasks, releases, contents, plan.home, deployer["metadata"]["namespace"] if deployer else "")
-    saved, elsewhere = contents.to_save(), [key for key in contents.from_elsewhere() if not platform.installs(key)]
+    saved = {key: _stage_of(key, engine) for key in contents.to_save()} | dict.fromkeys(contents.generated(), "generated")
+    elsewhere = [key for key in contents.from_elsewhere() if not platform.installs(key)]
     values = [f"{key.namespace}/{key.name}" for key in platform.values_to_save]
     needs = Needs([*map(_named, saved)], values, [*map(_named, elsewhere)], [*platform.other_tasks], sorted(cluster.unread))
     readme = render(
@@ -80,7 +81,7 @@ def rebuild_of(
         needs=needs,
         platform=platform,
         commands="\n".join(map(for_the_shell, platform.commands)),
-        saved={key: _stage_of(key, engine) for key in saved},
+        saved=saved,
         local_zone="" if is_utc(plan.source.timezone) else plan.source.timezone,
         zone_files=[key for key in saved if key.kind == "ConfigMap" and key.name.endswith(CONFIG_MAP_SUFFIX)],
         has_custom_dns=CUSTOM_DNS in saved,

@@ -9,10 +9,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from portkey_migrate.apps.fence import Fence, close_fence, objects_of_fence, open_fence, prepare_fence
-from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets
+from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.temporary import RemoveTemporary
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.installation import downloads
+from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.workloads.scaling import scale
 from portkey_migrate.core.cluster.names import FENCE
 from portkey_migrate.core.items import Check, Confirm, Recipe, undo
@@ -154,10 +155,12 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *admit_exports("target", inventory),  # another app can have brought the policies of the namespace
             *volumes.restore(inventory),
             *([] if inventory.installed else target.gitops.create_app(inventory)),
+            *keep_values(inventory),
             *volumes.mount_claims(inventory),
             *arrival.pin_images(inventory),
             *scale("target", inventory, up=False),
             *addresses.without_source(inventory),
+            *([Check("secrets-are-equal")] if inventory.generated else []),
             *open_fence("target", inventory),
             *(Fence("target", namespace, on=False) for namespace in fenced_for_calls(inventory)),
             *scale("target", inventory, up=True, required_checks=volumes.has_disks(inventory), switchover=True),

@@ -7,9 +7,10 @@ above it. Items that an app does not need, such as those for backups or an Ingre
 from __future__ import annotations
 
 from portkey_migrate.apps.fence import close_fence, open_fence, prepare_closed_fence, prepare_fence, release_fence
-from portkey_migrate.apps.objects.namespace import MakeNamespace, copy_secrets, delete_namespace
+from portkey_migrate.apps.objects.namespace import MakeNamespace, delete_namespace
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.platform.installation import SnapshotFiles
+from portkey_migrate.apps.secrets.steps import copy_secrets, keep_values
 from portkey_migrate.apps.storage.volsync import SafetyBackup
 from portkey_migrate.apps.workloads.scaling import Scale, Suspend, scale
 from portkey_migrate.core.cluster.workloads import is_stateful_set
@@ -233,6 +234,7 @@ def prepare(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
         *volumes.prepare_source(inventory),
         *volumes.create_claims(inventory),
         *target.gitops.create_app(inventory),
+        *keep_values(inventory),
         *volumes.mount_claims(inventory),
         *arrival.pin_images(inventory),
         *arrival.compare_images(inventory),

@@ -76,6 +76,8 @@ PREPARATION = (
     "target-gitops-is-paused",
     "target-nodes-are-ready",
     "tls-secret-is-there",
+    "tokens-can-be-reviewed",
+    "tunnel-reaches-all-routes",
     "vm-snapshot-exists",
     "vm-snapshot-is-fresh",
 )
@@ -113,6 +115,7 @@ CUTOVER = (
     "node-selectors-match",
     "nothing-else-mounts-the-volume",
     "objects-are-as-prepared",
+    "objects-are-healthy",
     "only-nodes-reach-called-services",
     "permissions-suffice",
     "relays-are-ready",
@@ -138,6 +141,8 @@ CUTOVER = (
     "target-ingress-answers",
     "target-nodes-are-ready",
     "tls-secret-is-there",
+    "tokens-can-be-reviewed",
+    "tunnel-reaches-all-routes",
     "volsync-is-idle",
     "volume-is-retained",
 )
@@ -152,6 +157,7 @@ STOP_AT_ONCE = (
     "node-selectors-match",
     "nothing-else-mounts-the-volume",
     "objects-are-as-prepared",
+    "secrets-are-equal",
     "target-allows-the-sysctls",
     "target-enforces-policies",
 )
@@ -166,6 +172,7 @@ PROTECTION = (
 #: After the soak.
 RELEASE = (
     "dns-has-one-owner",
+    "objects-are-healthy",
     "permissions-suffice",
     "rollback-is-possible",
 )
@@ -216,7 +223,7 @@ ALL_AT_ONCE = ONE_BY_ONE._replace(
         advance("transferred", "started", *PLAN_ALLOWS_IT, "operator-can-answer"),
         advance("started", "routed"),
         advance("routed", "protected"),
-        advance("protected", "committed", *PLAN_ALLOWS_IT, "soak-is-over", "operator-can-answer"),
+        advance("protected", "committed", *PLAN_ALLOWS_IT, "soak-is-over", "operator-can-answer", checks=("objects-are-healthy",)),
         *WAYS_BACK,
         _ADOPTION,
         *_ENDS,

@@ -33,7 +33,7 @@ from portkey_migrate.moves.trial.volumes import CLAIM, STARTS_EMPTY
 from portkey_migrate.moves.trial.waits import TO_END, given_up, named, unless_never_ended
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.clients import KUBECTL
-from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
+from portkey_migrate.traffic.answers.named_networks import explain_refusal
 
 #: The Pods that prove that the trial is cut off, and that ask the app.
 PROVER, ASKER = "pm-prover", "pm-asker"
@@ -389,11 +389,10 @@ class JudgeTrial(TrialStep):
         )
 
     def _causes(self, context: Context, answers: Mapping[str, Mapping[str, Any]]) -> list[str]:
-        networks = [networks_of_nodes(context, side) for side in ("source", self.side)]
-        causes = [explain_refusal(self.places[place].of_route, answer["status"], *networks) for place, answer in answers.items()]
+        causes = [explain_refusal(self.places[place].of_route, answer["status"], context, self.side) for place, answer in answers.items()]
         inventory = context.migration.recorded(tried_app(context.subject))
         named = inventory.network_needs.cluster_ips if isinstance(inventory, AppInventory) else {}
-        causes += [f"Its settings name {address}, which Service {service} has only on K3s" for address, service in named.items()]
+        causes += [f"Its settings name {address}, which is Service {service} only outside a trial" for address, service in named.items()]
         if not any(causes) and any(change.ref.kind == CLAIM for change in context.changes.values()):
             causes.append("Its data was copied while it ran, with any lock file or unfinished write")
         return [*dict.fromkeys(filter(None, causes))]

@@ -187,6 +187,7 @@ class Rollback(_Back):
         if self.subject.state == self.life.prepared and self.dest == self.life.first:
             self.keep_refusal(partial(self._require_check, "no-name-needs-talos", self.dest))
             if self._needs is not None:
+                self.keep_refusal(partial(self._require_check, "no-tunnel-needs-the-app", self.dest))
                 self.keep_refusal(partial(self._require_check, "git-does-not-deploy-the-app", self.dest))
         for id_ in ids:
             self.keep_refusal(partial(self._require_check, id_))
@@ -230,9 +231,10 @@ class Rollback(_Back):
         """They refuse only the second part of `--to planned`, because the first part can bring their address back to K3s."""
         if not self.later_parts or "target" not in self._context.identity:
             return
-        result = check_until(self._context, "no-name-needs-talos", LEASE_TIMEOUT)
-        if result.verdict == "block":
-            self.execution.say({"event": "note", "text": f"Warning: this stops at {self.dest} as long as {result.message}."})
+        for id_ in ("no-name-needs-talos", "no-tunnel-needs-the-app"):
+            result = check_until(self._context, id_, LEASE_TIMEOUT)
+            if result.verdict == "block":
+                self.execution.say({"event": "note", "text": f"Warning: this stops at {self.dest} as long as {result.message}."})
 
     def _ask_about_machine(self) -> None:
         lost = data_lost_with_vm(self.subjects.context(self.subject))

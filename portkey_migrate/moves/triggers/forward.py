@@ -53,7 +53,10 @@ class _Forward(Model):
     @computed_once
     def context(self) -> Context:
         """Connects to the clusters, so no rule of the plan uses it."""
-        return self.subjects.context(self.subject)
+        context = self.subjects.context(self.subject)
+        if self.method.follows_k3s and self.subject.state != self.life.first:
+            context.subject_inventory = context.migration.discover()
+        return context
 
     # ---- guards ----
 
@@ -116,7 +119,7 @@ class _Forward(Model):
         if self.state in life.soaks:
             gate, until = "soak", self.subjects.ports.clock.now() + timedelta(seconds=self.subjects.entry(self.subject).soak)
         elif self.state in life.gates:
-            gate = "operator" if self.state == life.prepared else "expires" if method.expiry_checks or method.expires_after else ""
+            gate = "operator" if self.state == life.prepared else "expires" if method.ages else ""
         self.subjects.journal.end_transition(self.transition.id, state=self.state, outcome="done", gate=gate, soak_until=until)
         if life.rests(self.state):  # between two gates the latest rollback runbook is still correct
             self.execution.write_runbook(self.subject, method)

@@ -48,6 +48,14 @@ def issued(authority: Mapping[str, Any] | None, subject: Mapping[str, str], plac
     return {"tls.pem": _encoded(certificate.public_bytes(serialization.Encoding.PEM) + _pem(key)), "ca.crt": data["ca.crt"]}
 
 
+def is_authority(chain: bytes) -> bool:
+    """Whether the first certificate of a PEM file is that of a CA."""
+    try:
+        return x509.load_pem_x509_certificate(chain).extensions.get_extension_for_class(x509.BasicConstraints).value.ca
+    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+        return False
+
+
 def _unsigned(subject: x509.Name, key: ec.EllipticCurvePrivateKey) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder(_AUTHORITY, subject, key.public_key(), x509.random_serial_number())

@@ -1,7 +1,7 @@
 """Replaces each value of a Secret with what it mentions, so that rules can read Secrets like ConfigMaps while the values stay in this package.
 
-A mention is a name or an address that another object of the cluster shows anyway, or a kind of device. `postgres://shop:PASSWORD@db/shop` becomes
-`db.shop.svc` if that Service exists.
+A mention is a name or an address that another object of the cluster shows anyway, a private network, or a kind of device.
+`postgres://shop:PASSWORD@db/shop` becomes `db.shop.svc` if that Service exists.
 """
 
 from __future__ import annotations
@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from ipaddress import IPv4Network
 from typing import Any
 
 from portkey_migrate.core.cluster.named_addresses import networks_in, services_in
@@ -24,8 +23,6 @@ _NAME = re.compile(r"(?<![\w.@-])[\w.-]+")
 _DEVICES = ("/dev/ttyUSB", "/dev/ttyACM", "/dev/serial", "/dev/bus/usb", "/dev/hidraw", "/dev/dvb", "/dev/video")
 #: Only under such a key is a single word a name. A user or a password can be `postgres` too.
 _KEY_OF_A_NAME = re.compile(r"(host|server|service|addr|address|endpoint|broker|job)[-_.]?(name)?$", re.IGNORECASE)
-_CLUSTER_NETWORKS = IPv4Network("10.0.0.0/8")
-_PODS_AND_SERVICES = 15  # the prefix of both networks of K3s together
 
 
 class Mentions:
@@ -36,7 +33,8 @@ class Mentions:
         services = objects.get("Service", ())
         self._known = set(map(ObjectKey.of, (*services, *objects.get("Job", ()))))
         self._cluster_ips = set(networks_in(str([value_at(service, "spec.clusterIP") for service in services])))
-        self._pod_networks = networks_in(str([value_at(node, "spec.podCIDR") for node in objects.get("Node", ())]))
+        of_nodes = networks_in(str([value_at(node, "spec.podCIDR") for node in objects.get("Node", ())]))
+        self._inside = {*of_nodes, *self._cluster_ips}
         self._hosts: set[str] = set()
         for kind, routes in objects.items():
             if kind == "Ingress" or "Route" in kind:
@@ -66,11 +64,9 @@ class Mentions:
                 yield f"job/{name}"
 
     def _addresses(self, text: str) -> Iterator[str]:
-        """A list that goes beyond the networks of K3s may cover Talos too, which its mention would hide."""
+        """A list of networks that reaches into the cluster is mentioned with all its private ones, because one of them may be that of Talos."""
         named = networks_in(text)
         yield from (str(network.network_address) for network in self._cluster_ips.intersection(named))
-        ranges = [network for network in named if network.num_addresses > 1 and network.overlaps(_CLUSTER_NETWORKS)]
-        for pods in self._pod_networks:
-            of_k3s = pods.supernet(new_prefix=min(pods.prefixlen, _PODS_AND_SERVICES))
-            if any(map(pods.overlaps, ranges)) and all(network.subnet_of(of_k3s) for network in ranges):
-                yield str(pods)
+        ranges = [network for network in named if network.num_addresses > 1 and (network.is_private or not network.prefixlen)]
+        if any(any(map(network.overlaps, self._inside)) for network in ranges):
+            yield from map(str, ranges)

@@ -19,6 +19,8 @@ from portkey_migrate.core.model import escape_key
 from portkey_migrate.core.plan.secrets import HIDDEN, hide
 
 _PREFIX = "hmac:"
+#: A field that a masked Secret has if it holds a CA.
+IS_AUTHORITY = "isAuthority"
 #: `kubectl apply` stores the complete object in this annotation, with its values.
 _LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -29,7 +31,16 @@ def masked(key: bytes, thing: Mapping[str, Any]) -> dict[str, Any]:
     if _LAST_APPLIED in meta.get("annotations", {}):
         meta["annotations"] = {name: value for name, value in meta["annotations"].items() if name != _LAST_APPLIED}
     out = {name: value for name, value in thing.items() if name not in ("data", "stringData", "metadata")}
-    return {**out, "metadata": meta, "data": {name: _mac(key, value) for name, value in (thing.get("data") or {}).items()}}
+    data = thing.get("data") or {}
+    if "ca.key" in data or ("tls.crt" in data and _is_authority(data["tls.crt"])):
+        out[IS_AUTHORITY] = True
+    return {**out, "metadata": meta, "data": {name: _mac(key, value) for name, value in data.items()}}
+
+
+def _is_authority(stored: str | None) -> bool:
+    from portkey_migrate.systems.kube import certificates
+
+    return certificates.is_authority(_decoded(stored or ""))
 
 
 def is_masked(text: str) -> bool:

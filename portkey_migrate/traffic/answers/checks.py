@@ -23,8 +23,8 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube.clients import KUBECTL
 from portkey_migrate.traffic.answers import record as answers_record
 from portkey_migrate.traffic.answers.asking import Place, last_certificate, ready_pods_behind
+from portkey_migrate.traffic.answers.named_networks import explain_refusal
 from portkey_migrate.traffic.answers.record import Comparison, Difference, Recorded, Request, Severity, describe
-from portkey_migrate.traffic.answers.trusted_proxies import explain_refusal, networks_of_nodes
 from portkey_migrate.traffic.dns import look_up
 from portkey_migrate.traffic.earlier_releases import probe_checks
 
@@ -294,7 +294,7 @@ def _distrusted_proxy(comparison: Comparison, name: str, difference: Difference)
     is_refusal = comparison.inventory.members and before and now in (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN)
     if not is_refusal or "source" not in context.sides or comparison.waited(f"{name} {now}") < _USUAL_WAIT:
         return ""
-    return explain_refusal(before, now, networks_of_nodes(context, "source"), networks_of_nodes(context, "target"))
+    return explain_refusal(before, now, context)
 
 
 def _reported(found: Sequence[Difference], values: dict[str, Any]) -> CheckResult:

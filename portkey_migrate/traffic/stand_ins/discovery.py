@@ -12,9 +12,11 @@ from typing import Any
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.network.cluster_networks import networks_of_nodes
 from portkey_migrate.apps.network.network_policies import applies_to, is_other_policy, namespace_keys
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.named_addresses import networks_in
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, is_relay, relay_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.items import Item
@@ -97,11 +99,18 @@ def _problems(objects: Sequence[Ref], of_app: Sequence[ObjectKey], assignment: A
         is_external = ObjectKey(ref.kind, ref.namespace, ref.name) in assignment.external.keys  # it selects no relay
         if ref.kind == "Service" and found is not None and not value_at(found, MADE_BY_FIELD) and not is_external:
             yield f"Talos has a Service {ref.namespace}/{ref.name} of its own"
+        if is_external and found is None and _leads_to_a_pod(ObjectKey(ref.kind, ref.namespace, ref.name), assignment):
+            yield f"its Service {ref.name} leads to an address of the Pod network, which any Pod of Talos can have"
         if ref.kind == "NetworkPolicy" and found is None:
             policy = assignment.objects[ObjectKey(ref.kind, ref.namespace, ref.name)]
             pods = (pod for pod in context.list("target", "Pod") if pod["metadata"]["namespace"] == ref.namespace and not is_relay(pod))
             if any(applies_to(policy, labels_of(pod)) for pod in pods):
                 yield f"its NetworkPolicy {ref.name} would also apply to Pods that Talos has in namespace {ref.namespace}"
+
+
+def _leads_to_a_pod(service: ObjectKey, assignment: Assignment) -> bool:
+    of_nodes = networks_of_nodes(assignment.index.list("source", "Node"))
+    return any(any(map(address.subnet_of, of_nodes)) for address in networks_in(str(assignment.external.destinations(service))))
 
 
 def _unlabelled_namespaces(context: Context) -> list[str]:

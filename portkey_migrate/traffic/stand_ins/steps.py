@@ -11,11 +11,13 @@ from functools import cached_property
 from typing import Any
 
 from portkey_migrate.apps.network.network_policies import digest_of_rules
+from portkey_migrate.apps.objects.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.objects.copying import StepOnTalos
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, decode_step
 from portkey_migrate.traffic.relays.entrance import MakeEntranceSecret
@@ -122,12 +124,15 @@ class StandInCopy(StepOnTalos):
         if original is None:
             return {}
         if self.object_kind == "Service":
-            return _service_for_callers(original)
+            return with_cluster_ip(self.ref(context), _service_for_callers(original), context)
         content = {path: value for path, value in cleaned(self.object_kind, original).items() if not path.startswith("metadata.annotations.")}
         return {**content, COPIED_RULES_FIELD: digest_of_rules(original)} if self.object_kind == "NetworkPolicy" else content
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return _deletion(change, context) if change.before is None else (change.inverse,)
+
+    def fix_for(self, refusal: SendRefused) -> str:
+        return fix_for_cluster_ip(refusal)
 
 
 class ReturnToStandIn(Step):

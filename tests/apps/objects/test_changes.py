@@ -8,7 +8,7 @@ import pytest
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.objects.arrival import with_arrival
 from portkey_migrate.apps.objects.changes import changes_since_prepared
-from portkey_migrate.apps.objects.secrets import required_secrets
+from portkey_migrate.apps.secrets.discovery import required_secrets
 from portkey_migrate.apps.workloads.members import read_workloads
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
@@ -124,7 +124,7 @@ def test_token_of_an_account_is_not_copied_with_its_value():
     source = Cluster()
     source.objects["key"]["metadata"]["annotations"] = {"kubernetes.io/service-account.name": "default"}
     assignment = read_assignment(context_of(source, None), APP)
-    assert required_secrets(read_workloads(APP, assignment)[0], assignment) == set()
+    assert list(required_secrets(read_workloads(APP, assignment)[0], assignment)) == []
     assert ObjectKey("Secret", "shop", "key") in assignment.apps["shop"].owned
 
 

@@ -21,13 +21,26 @@ class Cluster(ToySystem):
 
     def put(self, kind: str, namespace: str, name: str, **rest: Any) -> None:
         metadata = {"name": name, "namespace": namespace, **rest.pop("metadata", {})}
-        self.objects[Ref(self.side, kind, namespace, name)] = ({"metadata": metadata, **rest}, "1", f"{kind}-{namespace}-{name}")
+        self.objects[Ref(self.side, kind, namespace, name)] = ({"kind": kind, "metadata": metadata, **rest}, "1", f"{kind}-{namespace}-{name}")
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
         return self.objects[Ref(self.side, kind, namespace, name)][0]
 
     def list(self, kind: str, namespace: str = "") -> tuple[Sequence[Mapping[str, Any]], str]:
         return [obj for ref, (obj, _, _) in self.objects.items() if ref.kind == kind and namespace in ("", ref.namespace)], str(self.serial)
+
+    def kubectl(self):
+        return ("kubectl", "--context", self.side)
+
+    def kind(self, name):
+        return name
+
+    def can_i(self, **_request):
+        return {"allowed": True}
+
+    def digest(self, kind, namespace, name, _annotations):
+        found = self.read(Ref(self.side, kind, namespace, name)).object or {}
+        return str([found.get(field) for field in ("data", "spec")])
 
     def _apply(self, change: Change, seen: Observation, token: str) -> bool:
         if change.call == "create" and change.after is not None:  # the toy ignores the fields that are only sent

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from portkey_migrate.apps.platform.carried import release_overrides, settings_are_on_target
-from portkey_migrate.apps.platform.seed import SEALED_SECRETS_KEY
+from portkey_migrate.apps.secrets.writers import SEALING_KEY
 from portkey_migrate.commands.session.commands import CommandFailed, Commands
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
@@ -72,7 +72,7 @@ def test_helm_does_not_start_without_the_values_or_with_an_address_of_k3s(consol
             manifest("ExternalSecret/wiki/wiki", {"secretStoreRef": {"kind": "ClusterSecretStore", "name": "a"}}),
             manifest("ClusterSecretStore.external-secrets.io//a"),
         ),
-        (manifest("SealedSecret.bitnami.com/wiki/wiki"), manifest("Secret/kube-system/a", labels={SEALED_SECRETS_KEY: "active"})),
+        (manifest("SealedSecret.bitnami.com/wiki/wiki"), manifest("Secret/kube-system/a", labels={SEALING_KEY: "active"})),
     ],
 )
 def test_app_waits_for_the_setting_that_it_names(user, setting):

@@ -176,3 +176,32 @@ def test_storage_that_loses_a_write_fails_the_test_and_leaves_nothing(console, t
 def test_cluster_without_storage_fails_the_test(console, target):
     with_classes(console, target)
     assert "no StorageClass" in console.advance().what
+
+
+def repeat_after(console, change):
+    """Returns whether the task has run again."""
+    console.advance()
+    change()
+    return "nothing to do" not in "".join(map(str, console.advance().lines))
+
+
+def test_finished_task_runs_again_for_a_new_key_only(console, source):
+    console.task = Task("seed-gitops-keys", "seed-gitops-keys")
+    assert not repeat_after(console, lambda: None)
+    assert repeat_after(console, lambda: source.put("Secret", "kube-system", "newer-key", data={"tls.key": "hmac:9"}, metadata={"labels": SEALED}))
+    assert "newer-key" in copied(console.clusters["target"])
+
+
+@pytest.mark.parametrize(("sides", "is_repeated"), [(["source"], True), (["target"], False), (["source", "target"], False)])
+def test_copy_is_replaced_only_if_k3s_alone_has_changed_it(console, source, sides, is_repeated):
+    def change():
+        for side in sides:
+            console.clusters[side].get("Secret", "global-secrets", "passwords")["data"] = {"db": f"hmac:{side}"}
+
+    console.task = Task("seed-global-secrets", "seed-global-secrets")
+    assert repeat_after(console, change) == is_repeated
+
+
+def test_renewed_certificate_does_not_repeat_the_task(console, source):
+    console.task = Task("seed-tls-secrets", "seed-tls-secrets")
+    assert not repeat_after(console, lambda: source.get("Secret", "wiki", "wiki-tls")["data"].update({"tls.key": "hmac:new"}))

@@ -77,8 +77,8 @@ def test_device_of_a_privileged_sidecar_is_found_in_each_setting(source):
         ("URL", "https://canary.example/canary 192.168.7.7", None),
         ("config.yaml", "issuer: https://login.example/canary\nserver: 10.43.0.7", "10.43.0.7 login.example"),
         ("wait.sh", "kubectl wait job/schema", "job/schema"),
-        ("PROXIES", "10.42.0.0/16,192.168.7.0/24", "10.42.0.0/24"),
-        ("PROXIES", "10.42.0.0/16,10.244.0.0/16", None),
+        ("PROXIES", "10.42.0.0/16,192.168.7.0/24,8.8.0.0/16", "10.42.0.0/16 192.168.7.0/24"),
+        ("PROXIES", "192.168.7.0/24", None),
         ("PORT", "/dev/serial/by-id/canary", "/dev/serial"),
     ],
 )

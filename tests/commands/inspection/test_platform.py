@@ -65,7 +65,6 @@ def test_release_keeps_its_name_version_and_values_but_not_its_address(plan_of):
     for tasks in (plan.tasks.values(), planned_tasks(home)):
         assert release_overrides(tasks, home.source.all("HelmRelease")[0]) == {
             "service": {"annotations": {"metallb.io/loadBalancerIPs": None}},
-            "trustedIPs": ["10.44.0.0/16", "192.168.0.0/24"],
             "serviceMonitor": {"enabled": False},
         }
 

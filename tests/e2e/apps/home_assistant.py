@@ -12,7 +12,6 @@ from tests.e2e.site.waiting import wait_for
 
 LIST = {"entity_id": "todo.shopping"}
 BROKER = {"broker": "mosquitto.mosquitto", "port": 1883, "other_settings": {"set_client_cert": False, "set_ca_cert": "off"}}
-POD_NETWORKS = ["10.42.0.0/16", "10.244.0.0/16"]
 #: These files for browsers and for other languages only make the image larger.
 NOT_NEEDED = ("frontend_es5/*", "frontend_latest/*", "static/translations", "translations/[!e]*.json", "home_assistant_intents/data/[!e]*")
 #: Home Assistant exits with 100 when it wants to be started again. The official image has a supervisor for that.
@@ -70,14 +69,6 @@ class Users(Client):
         wait_for("Home Assistant to use its new settings", lambda: self._command("http/config")["revert_at"])
         self._command("http/config/promote")
         wait_for("the end of its start", lambda: self.ask("GET", "/api/config").json()["state"] == "RUNNING")
-
-    def before_move(self):
-        """The owner adds the Pod network of Talos in the app's settings. Home Assistant has read the list in configuration.yaml only once."""
-        assert "app-trusts-the-new-proxies" in self.case.migrate(f"preflight app {self.name}", status=3)
-        self.stop()
-        self._command("http/config/configure", config={"use_x_forwarded_for": True, "trusted_proxies": POD_NETWORKS})
-        self._confirm_http_settings()
-        self.start()
 
     def write(self, key):
         changed = self.ask("POST", "/api/services/todo/add_item", json={**LIST, "item": key}).json()

@@ -2,7 +2,7 @@
 
 import json
 import secrets
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from tests.e2e import programs
 from tests.e2e.site import cilium, platforms
@@ -50,13 +50,14 @@ TALOS = Distribution(
     name="talos",
     os_name="Talos (v1.12.6)",
     node_label="extensions.talos.dev/schematic=none",
-    pod_network="10.244.0.0",
-    service_network="10.96.0.0",
+    pod_network=K3S.pod_network,  # as `migrate init` proposes
+    service_network=K3S.service_network,
     storage_folder="/var/mnt/local-path-provisioner",
     storage_namespace="local-path-storage",
     volume_type="hostPath",
     pod_security="baseline",
 )
+TALOS_WITH_ITS_OWN_NETWORKS = replace(TALOS, pod_network="10.244.0.0", service_network="10.96.0.0")
 SERVERS = ("etcd", "kine", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 SQLITE_OPTIONS = "_journal_mode=WAL&_busy_timeout=30000&_synchronous=OFF&_txlock=immediate"
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30")

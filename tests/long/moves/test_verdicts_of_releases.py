@@ -14,7 +14,7 @@ import yaml
 
 from portkey_migrate.commands.rehearsal import processes
 from portkey_migrate.core.ports import CommandResult
-from portkey_migrate.traffic.answers import trusted_proxies
+from portkey_migrate.traffic.answers import named_networks
 from tests.homes.conftest import load  # noqa: F401 (a fixture)
 from tests.homes.remedies import build_images_for
 from tests.releases.replay import HERE
@@ -116,5 +116,5 @@ def test_trusted_proxies(home_with, monkeypatch):
     home = home_with("one-machine", "external-ips", "own-dns", all_at_once=True)
     (node,) = home.k3s.all("Node")
     home.k3s.put({**node, "spec": {"podCIDR": "10.42.0.0/24"}})
-    monkeypatch.setattr(trusted_proxies, "run_in", lambda *_: CommandResult(0, "10.42.0.0/16 /config/configuration.yaml", ""))
+    monkeypatch.setattr(named_networks, "run_in", lambda *_: CommandResult(0, "proxies\t10.42.0.0/16\t/config/configuration.yaml", ""))
     compare_editions("proxies", home)

@@ -13,7 +13,7 @@ app:
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     storage-drivers-are-on-target target-gitops-is-paused target-nodes-are-ready tls-secret-is-there vm-snapshot-exists vm-snapshot-is-fresh
     local-time-is-kept host-paths-exist-on-talos
-    node-selectors-match api-server-works-without-the-app addresses-can-move
+    node-selectors-match api-server-works-without-the-app addresses-can-move tokens-can-be-reviewed tunnel-reaches-all-routes
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance prepared quiesced: >-
@@ -27,6 +27,7 @@ app:
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
+    objects-are-healthy tokens-can-be-reviewed tunnel-reaches-all-routes
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance started routed: >-
@@ -39,10 +40,11 @@ app:
     settings-are-on-target scalers-are-paused start-fits-the-limit stop-fits-the-limit starts-need-no-person app-trusts-the-new-proxies awaited-jobs-are-on-target app-starts-without-its-hosts
     target-ingress-answers target-nodes-are-ready tls-secret-is-there volsync-is-idle volume-is-retained local-time-is-kept
     node-selectors-match objects-are-as-prepared target-admits-the-pods api-server-works-without-the-app addresses-can-move
+    objects-are-healthy tokens-can-be-reviewed tunnel-reaches-all-routes
     talos-kernel-suffices target-allows-the-sysctls target-enforces-policies
     app-needs-no-cluster-ip app-needs-no-host-port app-needs-no-udp-relay dns-is-recorded move-works-without-the-app
   advance routed protected: permissions-suffice restic-has-one-writer rollback-is-possible target-gitops-is-paused target-repository-is-its-own
-  advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer dns-has-one-owner permissions-suffice rollback-is-possible
+  advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer objects-are-healthy dns-has-one-owner permissions-suffice rollback-is-possible
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees
   forget reclaimed forgotten: is-gone operator-agrees
   rollback committed prepared: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
@@ -55,9 +57,9 @@ app:
   resolve forgotten stays: operator-agrees
 app, all at once:
   advance planned prepared: [*app-prepared, copies-are-valid images-outlive-k3s]
-  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open app-needs-no-cluster-ip app-trusts-the-new-proxies objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
+  advance prepared quiesced: is-in-the-plan rollback-is-complete needs-are-met prepared-objects-exist operator-can-answer window-is-open secrets-are-equal app-needs-no-cluster-ip app-trusts-the-new-proxies objects-are-as-prepared nothing-else-mounts-the-volume host-paths-exist-on-talos local-time-is-kept node-selectors-match target-allows-the-sysctls target-enforces-policies
   advance transferred started: is-in-the-plan rollback-is-complete needs-are-met operator-can-answer
-  advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer
+  advance protected committed: is-in-the-plan rollback-is-complete needs-are-met soak-is-over operator-can-answer objects-are-healthy
   adopt routed routed: rollback-is-complete runs-only-on-talos operator-agrees
   forget reclaimed forgotten: is-gone operator-agrees
   rollback committed prepared: undos-are-known talos-can-be-changed every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer

@@ -6,7 +6,8 @@ import subprocess
 import pytest
 
 from portkey_migrate.apps.assignment.objects import read_objects
-from portkey_migrate.apps.objects.copying import CopyLabelledSecret, CopyObject
+from portkey_migrate.apps.objects.copying import CopyObject
+from portkey_migrate.apps.secrets.steps import CopySecret
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import NotServed, SendRefused
 from portkey_migrate.core.migration import NothingBegun
@@ -138,7 +139,7 @@ def test_custom_resource_that_has_changed_since_its_digest_is_not_sent(sides, ku
 def test_token_of_an_account_is_left_to_the_target(sides, kubes):
     annotations = {"kubernetes.io/service-account.name": "bot", "kubernetes.io/service-account.uid": "of-k3s"}
     create(sides["source"], "v1", "Secret", "token", annotations, type="kubernetes.io/service-account-token", stringData={"token": CANARY})
-    change = change_of(CopyLabelledSecret("default", "token"), kubes)
+    change = change_of(CopySecret("default", "token"), kubes)
     kubes["target"].send(change, Observation(None), "1.1#1")
     assert kubes["target"].read(change.ref).object["data"] == {}
     assert CANARY not in str(list(read_objects(kubes["source"]).list("Secret")))

@@ -37,7 +37,7 @@ def command(side: str | None, shared: run_command.SharedOptions) -> None:
 
 
 def _roles(viewer: Viewer) -> Roles:
-    from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE
+    from portkey_migrate.apps.platform.later_settings import RENEWING_KINDS
     from portkey_migrate.commands.session import needed_calls
     from portkey_migrate.data.backup_tools.tools import BACKUP_KINDS
     from portkey_migrate.moves.readiness import permissions
@@ -50,7 +50,7 @@ def _roles(viewer: Viewer) -> Roles:
     calls = needed_calls.calls_of_tasks(viewer.plan)
     listed |= {permissions.Permission(verb, ref.system, ref.kind) for verb, ref in calls if ref.system in permissions.SIDES}
     listed.add(permissions.Permission("list", "source", ALL_KINDS))  # to find the objects of each app, and for an export
-    listed |= {permissions.Permission("list", "target", kind) for kind in (CLUSTER_ISSUER, SECRET_STORE)}  # `settings-are-on-target` warns without it
+    listed |= {permissions.Permission("list", "target", kind) for kind in RENEWING_KINDS}  # the checks of settings warn without it
     listed |= {permissions.Permission("list", "target", kind) for kind in BACKUP_KINDS}  # `migrate finish` warns without it
     # Only its definition tells a cluster without VolSync from one that is starting.
     listed |= {permissions.Permission("get", side, "CustomResourceDefinition") for side in permissions.SIDES}

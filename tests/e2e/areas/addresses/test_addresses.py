@@ -163,7 +163,7 @@ def test_preflight_names_what_keeps_an_app_from_its_users(pools, case):
         "node-ports-are-free": ("30077", "tangled/game", "other/other"),
         "addresses-can-move": ("pool lan", "192.168.1.201"),
         "app-needs-no-peer-address": ("externalTrafficPolicy", "tangled/game"),
-        "app-needs-no-cluster-ip": ("10.43.0.10", "kube-system/kube-dns"),
     }.items():
         assert all(name in findings.get(check, "") for name in names), (check, findings)
+    assert "app-needs-no-cluster-ip" not in findings  # it names 10.43.0.10, which is the DNS of both clusters
     assert ("tangled/closed would keep nobody out" in str(report)) != case.target.has_cilium

@@ -28,8 +28,12 @@ def set_peers_on_both_clusters(case, peers):
 
 
 def gets_cluster_ips_after_its_preparation(case):
-    case.migrate(f"advance app wiki --to prepared -y --confirm {PLAN_NAME}")
+    """Other Services of Talos have these addresses."""
     addresses = [case.source.get(f"/api/v1/namespaces/wiki/services/{name}")["spec"]["clusterIP"] for name in ("db", "wiki")]
+    case.target.kubectl("create", "namespace", "other")
+    for name, address in zip(("first", "second"), addresses, strict=True):
+        case.target.kubectl("create", "service", "clusterip", name, "--namespace=other", "--tcp=80", f"--clusterip={address}")
+    case.migrate(f"advance app wiki --to prepared -y --confirm {PLAN_NAME}")
     set_peers_on_both_clusters(case, addresses)
     assert case.blocking_checks("app wiki") == ["app-needs-no-cluster-ip"]
 

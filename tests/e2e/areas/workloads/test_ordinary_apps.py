@@ -12,6 +12,7 @@ from pathlib import Path
 from tests.e2e import programs
 from tests.e2e.case import CASES
 from tests.e2e.judge import announced_downtimes
+from tests.e2e.judge.users import ask
 from tests.e2e.shared_home import in_home
 from tests.e2e.site.network import COMPUTER, run
 from tests.e2e.site.waiting import wait_for
@@ -200,19 +201,14 @@ def test_helm_upgrades_a_release_after_its_move(case):
     come_back(case, "links")
 
 
-@in_home("ordinary", "trusted-proxy-in-volume.yaml")
-def test_app_that_trusts_only_the_proxies_of_k3s(case):
-    """The search does not know a network with a mask, so that list is found only by the answer of Talos."""
-    assert re.search(r"app-trusts-the-new-proxies: .* /data/proxies .* add 10.244.0.0/16", refusal(case, "hearth"))
-    proxies = case.source.volume_folder("hearth", "hearth") / "proxies"
-    proxies.write_text("10.42.0.0/16 10.244.0.0/16")
-    move(case, "hearth")
+@in_home("ordinary", "trusted-proxy-in-volume.yaml", "pod-network-in-allow-list.yaml")
+def test_apps_that_name_the_pod_network_move_without_an_edit(case):
+    for app in ("hearth", "torrents"):
+        move(case, app)
+    assert ask("GET", "http://torrents.home.arpa/call").content["called"] == "cellar"
+    addresses = [cluster.get("/api/v1/namespaces/torrents/services/torrents")["spec"]["clusterIP"] for cluster in case.clusters]
+    assert len(set(addresses)) == 1
     come_back(case, "hearth")
-
-    proxies.write_text("10.42.0.0/255.255.0.0")
-    output = automatic_rollback(case, "hearth")
-    assert "add 10.244.0.0/16 to its list of trusted proxies" in output
-    assert "look at the Pods" not in output
 
 
 @in_home("ordinary", "notes.yaml")

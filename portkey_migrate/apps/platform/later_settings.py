@@ -1,0 +1,129 @@
+"""Finds the keys and settings that K3s has got since the tasks have copied them. A finished task runs again for those."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from portkey_migrate.apps.assignment.objects import short_kind
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.objects.health import subject_of_the_platform
+from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of
+from portkey_migrate.apps.platform import sealing_keys
+from portkey_migrate.apps.platform.carried import CLUSTER_ISSUER, SECRET_STORE, carried_settings
+from portkey_migrate.apps.platform.provided import task_for_method
+from portkey_migrate.apps.platform.seed import GITOPS_KEYS, objects_of
+from portkey_migrate.apps.secrets import writers
+from portkey_migrate.apps.secrets.remedies import make_equal
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.hints import FileEdit, Fix, Fixes, arguments, file_lines
+from portkey_migrate.core.model import CLUSTERS, Task
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok, skip
+from portkey_migrate.core.text import listed
+
+#: Without these, a Secret of Talos works until it expires or changes.
+RENEWING_KINDS = ("Certificate", "Issuer.cert-manager.io", CLUSTER_ISSUER, "SecretStore.external-secrets.io", SECRET_STORE)
+
+
+@check(
+    real_case="test_secrets.py::test_secrets_keep_their_values_and_their_controllers",
+    sources="facts/certificates-and-secrets#secrets-in-git",
+)
+def copies_are_current(context: Context) -> CheckResult:
+    """K3s has got no new key and no change of a setting since the task has copied them, and Sealed Secrets has read its keys."""
+    task = context.task
+    if task is None or not _run_together(context):
+        return skip("the clusters do not run together", cluster="both")
+    if pending := _pending(task, _drifts(task, context), context):
+        return block(f"since task {task.name} ran, K3s has got {listed(pending)}", _repeat(task), cluster="both")
+    return ok("Talos has what the task copies", cluster="both")
+
+
+def settings_that_would_end(context: Context) -> Iterator[CheckResult]:
+    """Before K3s ends. A lost key is certain to lose data, because only it decrypts the files in Git."""
+    if not _run_together(context):
+        return
+    for task in (task for task in context.plan.tasks.values() if context.migration.reached(f"task/{task.name}", "done")):
+        drifts = _drifts(task, context)
+        if pending := _pending(task, drifts, context):
+            what = f"since task {task.name} ran, K3s has got {listed(pending)}"
+            yield _finding(context, pending, what, _repeat(task), is_certain=task.method == GITOPS_KEYS)
+        for key in (key for key, drift in drifts.items() if drift is Drift.CONFLICT):
+            original, copy = (context.get(key.ref(side)).object or {} for side in CLUSTERS)
+            fix = [*make_equal(original, copy, context)] if key.kind == "Secret" else f"make the same change of {_named(key)} on Talos"
+            yield _finding(context, [_named(key)], f"{_named(key)} differs from its copy on Talos, which `migrate` does not replace", fix)
+    yield from _sealing_keys(context)
+    yield from _never_copied(context)
+
+
+def _run_together(context: Context) -> bool:
+    return context.plan.all_at_once is None and context.sides == tuple(CLUSTERS)
+
+
+def _drifts(task: Task, context: Context) -> dict[ObjectKey, Drift]:
+    """A Secret that is renewed, or that follows another object, is up to its controller on Talos."""
+    drifts = {}
+    for key in objects_of(task, context):
+        secret = context.get(key.ref("source")).object if key.kind == "Secret" else None
+        values = writers.values_of(secret, context) if secret is not None else None
+        has_maker = secret is not None and writers.writer_of(secret) in writers.FROM_OTHER_OBJECTS and values is not writers.Values.KEPT
+        drift = drift_of(key, context) if values is not writers.Values.RENEWED or task.copies else Drift.NONE
+        if drift is Drift.MISSING or not (has_maker or values is writers.Values.RENEWED):
+            drifts[key] = drift
+    return drifts
+
+
+def _pending(task: Task, drifts: dict[ObjectKey, Drift], context: Context) -> list[str]:
+    """What a repetition of the task would bring."""
+    unread = sealing_keys.unread_keys(context) if task.method == GITOPS_KEYS else []
+    pending = [_named(key) for key, drift in drifts.items() if drift in (Drift.MISSING, Drift.OUTDATED)]
+    return [*pending, *(unread if unread and sealing_keys.may_restart(context) else ())]
+
+
+def _sealing_keys(context: Context) -> Iterator[CheckResult]:
+    """What no repetition brings: Talos has had the keys from elsewhere, or our role may not restart its controller."""
+    on_k3s = [*map(ObjectKey.of, sealing_keys.sealing_keys(context, "source"))]
+    controller = sealing_keys.controller_on_talos(context) if on_k3s else None
+    if controller is None:
+        return
+    names = {key["metadata"]["name"] for key in sealing_keys.sealing_keys(context, "target")}
+    has_task = task_for_method([*context.plan.tasks.values()], GITOPS_KEYS)
+    if missing := [_named(key) for key in on_k3s if key.name not in names and not has_task]:
+        fix = FileEdit("add this task to the last phase, and run it", f"- {{ task: {GITOPS_KEYS} }}")
+        yield _finding(context, missing, f"Sealed Secrets on Talos lacks the key {listed(missing)}", fix, is_certain=True)
+    if (unread := sealing_keys.unread_keys(context)) and not (has_task and sealing_keys.may_restart(context)):
+        yield _finding(context, unread, f"Sealed Secrets on Talos has not read the key {listed(unread)}", sealing_keys.restart_commands(context))
+
+
+def _never_copied(context: Context) -> Iterator[CheckResult]:
+    """The certificates, issuers and stores of no app and no chart."""
+    planned = carried_settings(context.plan.tasks.values())
+    missing: list[ObjectKey] = []
+    for kind in RENEWING_KINDS:
+        on_k3s = [key for key in map(ObjectKey.of, readable(context, "source", kind) or ()) if key not in planned]
+        on_talos = readable(context, "target", kind) if on_k3s else None
+        missing += sorted(set(on_k3s).difference(map(ObjectKey.of, on_talos))) if on_talos is not None else []
+    for key in missing:
+        assignment = read_assignment(context)
+        place, metadata = assignment.places.get(key), assignment.objects.get(key, {}).get("metadata", {})
+        is_of_a_chart = assignment.deployers.release_of(key) or "helm.sh/chart" in metadata.get("labels", ())
+        if place and not place.apps and place.assignment != "left-behind" and not metadata.get("ownerReferences") and not is_of_a_chart:
+            secrets = [_named(secret) for secret in assignment.index.of_kind("Secret") if key in assignment.companions_of(secret)]
+            lines = file_lines("- task: copy-later-settings", "  copies:", *(f"  - {name}" for name in (*secrets, _named(key, short=False))))
+            fix = [Fix("add it to `leave-behind.objects`, or to `copies` of a task, such as this one before the end of K3s:"), *lines]
+            yield _finding(context, [_named(key)], f"Talos lacks {_named(key)}, so its Secrets are not renewed there", fix)
+
+
+def _finding(context: Context, objects: list[str], what: str, fix: Fixes, *, is_certain: bool = False) -> CheckResult:
+    return report(context, "settings", objects, what, fix, subject=subject_of_the_platform(context.plan), is_certain=is_certain, cluster="both")
+
+
+def _repeat(task: Task) -> Fix:
+    return Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
+
+
+def _named(key: ObjectKey, *, short: bool = True) -> str:
+    return "/".join(filter(None, (short_kind(key) if short else key.kind, key.namespace, key.name)))

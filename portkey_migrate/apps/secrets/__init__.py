@@ -1,0 +1,1 @@
+"""How a Secret moves, by who writes it. `writers.py` has the table."""

@@ -1,0 +1,61 @@
+"""What makes a Secret of Talos equal to that of K3s, so that its controller does not change it back."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from portkey_migrate.apps.assignment.objects import annotations_of
+from portkey_migrate.apps.network.route_addresses import readable
+from portkey_migrate.apps.objects.patch_commands import kubectl_lines, patch_command
+from portkey_migrate.apps.secrets import writers
+from portkey_migrate.apps.secrets.writers import Manifest, Values
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.model.changes import ObjectKey
+
+
+def differing_keys(original: Manifest, copy: Manifest) -> list[str]:
+    on_k3s, on_talos = (secret.get("data") or {} for secret in (original, copy))
+    return sorted(key for key in {*on_k3s, *on_talos} if on_k3s.get(key) != on_talos.get(key))
+
+
+def make_equal(original: Manifest, copy: Manifest, context: Context) -> Iterator[Fix]:
+    key, writer = ObjectKey.of(original), writers.writer_of(original)
+    name = f"{key.namespace}/{key.name}"
+    is_kept = writers.values_of(original, context) is Values.KEPT
+    if writer is writers.SEALED_SECRETS and writers.writer_of(copy) is writer:
+        yield Fix(f"Sealed Secrets writes {name}: apply the same SealedSecret on both clusters")
+    elif writer is writers.MIRROR and (mirrored := writers.original_of(copy)):
+        yield Fix(f"{name} is a mirror: give {mirrored.namespace}/{mirrored.name} the same values on both clusters")
+    elif writer is writers.EXTERNAL_SECRETS and not is_kept:
+        yield Fix(f"External Secrets writes {name}. Let both clusters read the store again, and compare their stores if that does not help:")
+        for side in CLUSTERS:
+            for maker in writers.external_secrets_of(key, context, "source"):
+                annotate = ["-n", key.namespace, "annotate", f"externalsecret/{maker['metadata']['name']}"]
+                yield from kubectl_lines(context, side, annotate, ["--overwrite", f"force-sync={context.now():%Y%m%d%H%M%S}"])
+    else:
+        yield Fix(f"unless something on Talos depends on its own values of {name}, replace them with those of K3s:")
+        yield from _forget_requests(original, context) if writer is writers.CERT_MANAGER else ()
+        yield from _copy_values(key, context, with_annotations=is_kept)
+        for extra in sorted((copy.get("data") or {}).keys() - (original.get("data") or {}).keys()):
+            yield from patch_command(context, key.ref("target"), op="remove", path=f"/data/{extra}")
+
+
+def _forget_requests(original: Manifest, context: Context) -> Iterator[Fix]:
+    """cert-manager issues again if the key does not fit its latest request (facts/certificates-and-secrets#certificates)."""
+    namespace, certificate = original["metadata"]["namespace"], annotations_of(original).get(writers.CERTIFICATE_NAME)
+    requests = (found for found in readable(context, "target", "CertificateRequest.cert-manager.io") or ())
+    for request in (found for found in requests if found["metadata"]["namespace"] == namespace):
+        if annotations_of(request).get(writers.CERTIFICATE_NAME) == certificate:
+            yield from kubectl_lines(context, "target", ["-n", namespace, "delete", f"certificaterequest/{request['metadata']['name']}"])
+
+
+def _copy_values(key: ObjectKey, context: Context, *, with_annotations: bool) -> Iterator[Fix]:
+    """The values pass through a pipe. External Secrets accepts them only together with their hash."""
+    place = ["-n", key.namespace, f"secret/{key.name}"]
+    lines = ["data: {.data}", *(["metadata:", "  annotations: {.metadata.annotations}"] if with_annotations else [])]
+    *read, template = kubectl_lines(context, "source", ["get", *place], ["-o", "\n    ".join(["jsonpath=", *lines])])
+    yield from read
+    yield from (Fix(to_copy=line) for line in f"{template.to_copy} |".splitlines())
+    yield from kubectl_lines(context, "target", ["patch", *place], ["--type=merge", "--patch-file=/dev/stdin"])

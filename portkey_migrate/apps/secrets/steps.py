@@ -1,0 +1,143 @@
+"""The steps that give Talos a Secret of K3s. Only `send` sees its values; everything else uses HMACs of them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import ClassVar
+
+from portkey_migrate.apps.objects.copying import replacing
+from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, has_changed_on_talos, with_record
+from portkey_migrate.apps.secrets import writers
+from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
+from portkey_migrate.apps.secrets.writers import Manifest, Values
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, identifying_fields
+from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+
+
+class _OfSecret(Step):
+    namespace: str
+    secret: str
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey("Secret", self.namespace, self.secret)
+
+    def ref(self, context: Context) -> Ref:
+        return self.key.ref("target")
+
+    def original(self, context: Context) -> Manifest:
+        found = context.get(self.key.ref("source")).object
+        if found is None:
+            raise Blocked(f"Secret {self.namespace}/{self.secret} is not on the source", check="secrets-are-there")
+        return found
+
+
+class CopySecret(_OfSecret):
+    """Copies one Secret to the target, with the labels and annotations by which its controller there takes it over."""
+
+    kind = "secret"
+    name_format = "secret:target/{namespace}/{secret}"
+    sharing = Sharing.WITH_APPS
+    verbs: ClassVar[tuple[str, ...]] = ("get", "create", "delete")
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        original = self.original(context)
+        data = {} if original.get("type") == ACCOUNT_TOKEN else original.get("data", {})  # Talos fills in a token of its own
+        if observed.object is None:
+            values = {f"data.{escape_key(key)}": value for key, value in data.items()}
+            return {"type": original.get("type", "Opaque"), **values, MADE_BY_FIELD: context.key}
+        if data.keys().isdisjoint(differing_keys(original, observed.object)):
+            return {}
+        return self.if_different(original, observed.object, context)
+
+    def if_different(self, original: Manifest, copy: Manifest, context: Context) -> Fields:
+        """A seeded certificate that K3s has renewed since is replaced, so that Talos requests none."""
+        writer = writers.writer_of(original)
+        if writers.values_of(original, context) is Values.RENEWED:
+            return {MARK_FIELD: context.key} if writer is writers.CERT_MANAGER and drift_of(self.key, context) is Drift.OUTDATED else {}
+        if writer is writers.EXTERNAL_SECRETS:
+            return {}  # it follows its store, or `KeepValues` follows
+        what = f"Secret {self.namespace}/{self.secret} has another value on the target"
+        result = block(what, make_equal(original, copy, context))  # only the operator can know which of the two values is correct
+        raise Blocked(what, why=result.fix, check="secrets-are-equal", result=result)
+
+    def first_change(self, observed: Observation, context: Context) -> Change:
+        change = super().first_change(observed, context)
+        if change.call != "patch" or change.is_noop:
+            return change
+        annotations = [split_path(path)[-1] for path in change.sent_only if path.startswith("metadata.annotations.cert-manager")]
+        return replace(change, sent_only=replacing(self.key, "source", context, annotations))
+
+    def sent_only(self, context: Context) -> Fields:
+        original = context.get(self.key.ref("source")).object or {"metadata": {}}
+        mirrored = writers.original_of(original)
+        metadata = writers.metadata_of_a_copy(original, has_original=mirrored is None or context.exists(mirrored.ref("target")))
+        return {**metadata, **({"immutable": True} if original.get("immutable") else {}), "copy-of": f"source/{self.namespace}/{self.secret}"}
+
+    def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
+        """The earlier values of a replaced copy are gone."""
+        return () if MARK_FIELD in (change.after or ()) else super().rollback(change, context)
+
+    def delete_to_send(self, undo: Change, observed: Observation) -> Change:
+        """A controller can have changed the values and removed our annotation. The uid still tells that the Secret is ours."""
+        has_controller = observed.object is not None and writers.writer_of(observed.object) is not writers.BY_HAND
+        return replace(undo, before={}, sent_only=identifying_fields(undo)) if has_controller else undo
+
+
+class CopyLabelledSecret(CopySecret):
+    """The same step, as earlier releases have recorded it for a Secret that no Pod reads."""
+
+    kind = "labelled-secret"
+
+
+class KeepValues(_OfSecret):
+    """Gives a Secret the values of K3s again, after External Secrets has generated new ones on Talos."""
+
+    kind = "keep-values"
+    name_format = "{kind}:target/{namespace}/{secret}"
+    on_rollback = OnRollback.NOTHING  # the undo of the copy deletes it
+    sharing = Sharing.WITH_CONTROLLERS
+    retry = Retry.RENEWED
+
+    @property
+    def required_checks(self) -> tuple[str, ...]:
+        return ("secret-has-its-controller",)
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        return [*super().possible_calls(context), ("list", Ref("target", writers.EXTERNAL_SECRET, self.namespace, ""))]
+
+    def desired(self, observed: Observation, context: Context) -> Fields | None:
+        """It is sent also if the values are equal now, because the controller may not have begun."""
+        if observed.object is None:
+            return None
+        original = self.original(context)
+        if writers.values_of(original, context) is not Values.KEPT or observed.object.get("immutable"):
+            return {}
+        return {} if context.task is not None and has_changed_on_talos(self.key, self.name, context) else {MARK_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        return replacing(self.key, "source", context, [writers.DATA_HASH])
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        if change.is_noop:
+            return ok("its values are not replaced")
+        original, copy = self.original(context), context.get(change.ref).object or {"metadata": {}}
+        if differing_keys(original, copy):
+            return block(f"Secret {self.namespace}/{self.secret} has got new values again on Talos", make_equal(original, copy, context))
+        return with_record(ok("it has the values of K3s"), self.key, context)
+
+
+def copy_secrets(inventory: AppInventory) -> list[CopySecret]:
+    """One step for each Secret of an app, and for the certificates of its Ingresses."""
+    return [CopySecret(*name.split("/")) for name in (*inventory.secrets, *inventory.tls_secrets)]
+
+
+def keep_values(inventory: AppInventory) -> list[KeepValues]:
+    """After the ExternalSecrets were created, and before the app can start."""
+    return [KeepValues(*name.split("/")) for name in inventory.generated]

@@ -1,0 +1,101 @@
+"""Keeps a tunnel from a Talos that lacks routes. Its origin is the ingress controller of its own cluster, which has no route of a `planned` app."""
+
+from __future__ import annotations
+
+import re
+from itertools import takewhile
+from typing import NamedTuple, cast
+
+from portkey_migrate.apps.assignment.assignment import AssignedApp, Assignment
+from portkey_migrate.apps.assignment.reading import read_assignment
+from portkey_migrate.core.checks import check
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.programs import Program, image_name
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.hints import Fix, arguments
+from portkey_migrate.core.model import App, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.model.results import CheckResult, ok, skip, worst_of
+from portkey_migrate.core.model.tasks import ROLLING
+from portkey_migrate.core.text import listed
+
+#: Programs that bring users from outside. Their origins can be stored at their provider.
+_TUNNELS = re.compile(r"/(cloudflared|newt|frpc|rathole|ngrok|inlets(-pro)?|zrok)$")
+#: With these commands, cloudflared is a client and has no tunnel.
+_CLIENT_COMMANDS = {"access", "proxy-dns"}
+_CONTROLLERS = ("traefik", "ingress-nginx", "nginx-ingress", "haproxy-ingress", "envoy", "contour")
+_CASE = "test_own_cluster.py::test_no_user_behind_a_tunnel_gets_404"
+_SOURCES = "facts/kubernetes#connections-between-clusters"
+
+
+class Way(NamedTuple):
+    """How an app sends requests to the ingress controller."""
+
+    text: str
+    is_certain: bool  # it is a tunnel, and its settings name the controller
+
+
+def way_to_the_ingress(app: AssignedApp, assignment: Assignment) -> Way | None:
+    """A tunnel whose own settings name only other Services is none. Nor is a sidecar without settings, which serves its Pod."""
+    for workload in app.workloads:
+        programs = [program for program in assignment.programs_of(workload) if program.keeps_running]
+        tunnels = [*filter(_is_tunnel, programs)]
+        called = assignment.calls_of(workload)
+        if ingress := next((service for service in sorted(called) if _is_of_a_controller(service, assignment)), None):
+            return Way(f"{app.name} sends requests to {ingress.namespace}/{ingress.name}", is_certain=bool(tunnels))
+        if tunnels and len(tunnels) == len(programs) and not called:
+            return Way(f"the tunnel {app.name} may send its users to the ingress controller", is_certain=False)
+    return None
+
+
+def _is_tunnel(program: Program) -> bool:
+    return bool(_TUNNELS.search(f"/{image_name(program.image)}")) and _CLIENT_COMMANDS.isdisjoint(program.words)
+
+
+def _is_of_a_controller(service: ObjectKey, assignment: Assignment) -> bool:
+    """One for its dashboard or its metrics has other ports."""
+    ports = {port["port"] for port in value_at(assignment.objects[service], "spec.ports") or ()}
+    controllers = (key for key, product in assignment.platform.items() if product in _CONTROLLERS)
+    return bool(ports & {80, 443}) and any(service in assignment.companions_of(key) for key in controllers)
+
+
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+def tunnel_reaches_all_routes(context: Context) -> CheckResult:
+    """If the app sends requests to the ingress controller, as a tunnel does, each app with a route is at least `prepared`."""
+    app = cast("App", context.app)
+    assignment = read_assignment(context, app)
+    way = way_to_the_ingress(assignment.apps[app.name], assignment) if app.strategy == ROLLING else None
+    if way is None:
+        return skip("the app needs no route of another one", cluster="source")
+    # Until the tunnel is prepared, the check counts on what the plan does before its move.
+    earlier = () if context.migration.reached(context.subject, "prepared") else _before_the_move(context)
+    others = (f"app/{name}" for name, other in assignment.apps.items() if other.routes and name != app.name)
+    planned = [subject for subject in others if subject not in earlier and not context.migration.reached(subject, "prepared")]
+    if not planned:
+        return ok("Talos has the routes of all apps", cluster="source")
+    names = [subject.removeprefix("app/") for subject in planned]
+    fix = [Fix("prepare these first, or move this app last:"), *(Fix(to_copy=f"migrate advance {arguments(one)} --to prepared") for one in planned)]
+    what = f"{way.text}. That of Talos answers 404 for {listed(names)}, whose routes are only on K3s"
+    return report(context, "tunnel-origins", names, what, fix, is_certain=way.is_certain, cluster="source")
+
+
+def _before_the_move(context: Context) -> list[str]:
+    items = (item for phase in context.plan.phases for row in phase.items for item in row)
+    return [item.subject for item in takewhile(lambda item: item.subject != context.subject or item.to == "prepared", items)]
+
+
+@check(real_case=_CASE, reads=("source",), sources=_SOURCES)
+def no_tunnel_needs_the_app(context: Context) -> CheckResult:
+    """Before a rollback removes the routes of an app from Talos: no tunnel runs there that sends users to the ingress controller."""
+    name = context.subject.removeprefix("app/")
+    moved = [other for other in context.plan.apps if other != name and context.migration.reached(f"app/{other}", "started")]
+    if not moved or context.inventory is None or not context.inventory.hosts or context.inventory.strategy != ROLLING:
+        return skip("no tunnel on Talos can need a route of the app", cluster="source")
+    assignment = read_assignment(context, context.app)
+    results = []
+    for tunnel in moved:
+        if (way := way_to_the_ingress(assignment.apps[tunnel], assignment)) is not None:
+            what = f"{way.text} of Talos, which would answer 404 for {name}"
+            fix = Fix(f"leave {name} `prepared`, or roll back {tunnel} first", f"migrate rollback {arguments(f'app/{tunnel}')}")
+            results.append(report(context, "tunnel-origins", [name], what, fix, subject=f"app/{tunnel}", is_certain=way.is_certain, cluster="source"))
+    return worst_of(results, ok("no tunnel on Talos needs a route of the app", cluster="source"))

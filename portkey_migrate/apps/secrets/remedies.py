@@ -54,8 +54,8 @@ def _forget_requests(original: Manifest, context: Context) -> Iterator[Fix]:
 def _copy_values(key: ObjectKey, context: Context, *, with_annotations: bool) -> Iterator[Fix]:
     """The values pass through a pipe. External Secrets accepts them only together with their hash."""
     place = ["-n", key.namespace, f"secret/{key.name}"]
-    lines = ["data: {.data}", *(["metadata:", "  annotations: {.metadata.annotations}"] if with_annotations else [])]
-    *read, template = kubectl_lines(context, "source", ["get", *place], ["-o", "\n    ".join(["jsonpath=", *lines])])
-    yield from read
-    yield from (Fix(to_copy=line) for line in f"{template.to_copy} |".splitlines())
+    command, arguments = kubectl_lines(context, "source", ["get", *place])
+    template = "\n    data: {.data}\n    metadata:\n      annotations: {.metadata.annotations}" if with_annotations else "data: {.data}"
+    yield command
+    yield from (Fix(to_copy=line) for line in f"{arguments.to_copy} \\\n  -o 'jsonpath={template}' |".splitlines())
     yield from kubectl_lines(context, "target", ["patch", *place], ["--type=merge", "--patch-file=/dev/stdin"])

@@ -248,7 +248,7 @@ def _unhealthy(subject: str, name: str, context: Context) -> Iterator[Finding]:
         result = repeat_until_final(context, partial(objects_are_healthy, context), objects_are_healthy.timeout)
     if texts := result.values.get(UNHEALTHY):
         commands = "".join(f"\n{line}" for line in result.remedies)
-        message = messages.problem(subject, f"An object of {name} is not healthy on Talos", f"{'; '.join(texts)}.{commands}")
+        message = Message("problem", f"An object of {name} is not healthy on Talos", f"{'; '.join(texts)}.{commands}")
         yield Finding(f"{subject}:{UNHEALTHY}", message, is_wrong=True)
 
 

@@ -31,10 +31,11 @@ def says(app):
 
 def follow_the_remedy(home, subject, check):
     """Runs the commands that `migrate preflight` prints for a check, and returns its message."""
-    [result] = (result for result in home.json(f"preflight {subject}")["checks"] if result["check"] == check and result["verdict"] == "block")
+    [result] = (result for result in home.json(f"preflight {subject}")["checks"] if result["check"] == check)
     lines = result["fix"].splitlines()
     commands = lines[next(n for n, line in enumerate(lines) if "kubectl" in line) :]
     script = "\n".join(line for line in commands if not line.startswith(("or accept", "- ")))
+    assert max(map(len, script.splitlines())) < 68  # with its indentation, it fits the screen
     run("bash", "-e", "-o", "pipefail", "-c", script, env=home.as_administrator)
     return result["why"]
 

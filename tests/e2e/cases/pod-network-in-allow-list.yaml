@@ -26,7 +26,8 @@ spec:
         - |
           import http.server, ipaddress, json, os, runpy, threading
           if not os.path.exists("/data/qBittorrent.conf"):
-              open("/data/qBittorrent.conf", "w").write("[Preferences]\nWebUI\\AuthSubnetWhitelist=10.42.0.0/16\n")
+              pods = ipaddress.ip_network(os.environ["POD_IP"] + "/16", strict=False)  # what the owner types in its settings
+              open("/data/qBittorrent.conf", "w").write(f"[Preferences]\nWebUI\\AuthSubnetWhitelist={pods}\n")
           def admits(request):
               allowed = open("/data/qBittorrent.conf").read().split("=")[1].strip().split(",")
               return any(ipaddress.ip_address(request.client_address[0]) in ipaddress.ip_network(network) for network in allowed)
@@ -39,6 +40,7 @@ spec:
           runpy.run_path("/app/web.py", run_name="__main__")
         env:
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+        - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
         - {name: FILE, value: '/data/ids'}
         - {name: CALL, value: 'http://torrents:9000/'}
         readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 3, timeoutSeconds: 20}

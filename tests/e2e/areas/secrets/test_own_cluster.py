@@ -82,4 +82,4 @@ def test_app_that_has_tokens_reviewed_moves_with_its_callers(case):
     assert ask("GET", "http://member.home.arpa/call").content["called"] == "cellar"
     case.migrate("rollback app gate -y")
     assert ask("GET", "http://member.home.arpa/call").content["called"] == "attic"
-    assert case.faults() == []
+    assert case.faults(lag={"http://member.home.arpa/call": 0}) == []  # the last requests before the stop wait for the other workload

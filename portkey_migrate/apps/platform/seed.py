@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from functools import partial
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import ObjectIndex, annotations_of, labels_of
@@ -232,8 +231,13 @@ _WORDS = {
     "back": "the copies stay",
     "stays": "the copies stay on Talos, because its components use them, until its last machine is rolled back",
 }
-_copying_task = partial(Method, back=nothing_to_undo, kind="task", expiry_checks=("copies-are-current",), follows_k3s=True)
-#: The copies stay: the components that use them would generate new passwords and request new certificates.
+
+
+def _copying_task(name: str, forward: Callable[[Task, Any], Recipe], words: Mapping[str, str]) -> Method:
+    """The copies stay in a rollback: the components that use them would generate new passwords and request new certificates."""
+    return Method(name, forward, nothing_to_undo, words=words, kind="task", expiry_checks=("copies-are-current",), follows_k3s=True)
+
+
 SEED_TASKS = tuple(_copying_task(name, seed_items, words=_WORDS) for name in _SELECTIONS)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import NamedTuple
@@ -34,6 +35,8 @@ UNHEALTHY = "unhealthy"
 _OF_SECRETS = ("cert-manager.io", "external-secrets.io", "bitnami.com", "secrets.hashicorp.com", "onepassword.com")
 #: Seconds for which a controller may still be at work: after a change of a condition, and since the first look.
 _SETTLING = 20.0
+#: With these reasons, Flux applies a new commit. That takes minutes, and a failure gets another reason.
+_AT_WORK, _LONGEST_WORK = ("Progressing", "DependencyNotReady"), 600.0
 _LONGEST_MESSAGE = 300
 
 
@@ -103,7 +106,7 @@ def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context:
     """`must_exist`: otherwise the owner may have removed the object on Talos."""
     found, unread = _read({key.kind for key in expected}, "target", context)
     compared = (key for key in sorted(expected) if key.kind not in unread and (must_exist or key in found))
-    problems = [problem for key in compared if (problem := _problem(key, expected[key], found.get(key), context.now()))]
+    problems = [problem for key in compared if (problem := problem_of(key, expected[key], found.get(key), context.now()))]
     open_ = [problem for problem in problems if not accepts(context.plan, Finding(subject, "unhealthy", problem.name))]
     unsettled = next((problem for problem in open_ if not problem.is_settled), None)
     if unsettled is not None and context.seconds_since(f"conditions of {subject}") < _SETTLING:
@@ -117,7 +120,7 @@ def _compare(expected: Mapping[ObjectKey, Sequence[str]], subject: str, context:
     return result.changed(values={**result.values, UNHEALTHY: [problem.text for problem in open_], "cluster": "target"})
 
 
-def _problem(key: ObjectKey, types: Sequence[str], copy: Object | None, now: datetime) -> Problem | None:
+def problem_of(key: ObjectKey, types: Sequence[str], copy: Object | None, now: datetime) -> Problem | None:
     name = Problem(key, "").name
     if copy is None:
         return Problem(key, f"{name} is {types[0]} on K3s, and Talos lacks it", is_settled=False)
@@ -127,16 +130,19 @@ def _problem(key: ObjectKey, types: Sequence[str], copy: Object | None, now: dat
         condition = condition_of(copy, type_)
         # External Secrets cannot write its new values over those of K3s, which is right.
         is_kept = value_at(copy, "spec.target.immutable") and "immutable" in condition.get("message", "")
-        if condition.get("status") != "True" and not is_kept:
+        is_at_work = condition.get("reason") in _AT_WORK and _age(condition, now) < _LONGEST_WORK
+        if condition.get("status") != "True" and not is_kept and not is_at_work:
             words = visible(hide(str(condition.get("message") or condition.get("reason") or "")))[:_LONGEST_MESSAGE]
             said = f'its controller says "{words}"' if words else "no controller has reported on it"
-            return Problem(key, f"{name} was {type_} on K3s, and is not on Talos: {said}", _is_settled(condition, now))
+            is_settled = condition.get("status") == "False" and _age(condition, now) > _SETTLING
+            return Problem(key, f"{name} was {type_} on K3s, and is not on Talos: {said}", is_settled)
     return None
 
 
-def _is_settled(condition: Object, now: datetime) -> bool:
+def _age(condition: Object, now: datetime) -> float:
+    """The seconds since its status has changed."""
     since = condition.get("lastTransitionTime")
-    return condition.get("status") == "False" and (not since or (now - datetime.fromisoformat(since)).total_seconds() > _SETTLING)
+    return (now - datetime.fromisoformat(since)).total_seconds() if since else math.inf
 
 
 def _remedy(key: ObjectKey, context: Context) -> Iterator[Fix]:

@@ -48,7 +48,8 @@ def test_app_whose_commit_has_stopped_is_not_down_and_holds_up_no_other(tmp_path
         assert (failed.code, "spec is immutable" in said, " down" in said) == (NEEDS_OPERATOR, True, False), said
         assert operator.apps_down() == []
         assert "Its users stay on Talos" in journal_status.read(str(operator.home), str(operator.state), utc=True).headline
-        outcomes.run(operator, "guard")
+        found = " ".join(operator.run_command("guard").out.split())
+        assert ('its controller says "spec is immutable"' in found, " down" in found) == (True, False), found
 
         assert operator.run_command("advance").code == NEEDS_OPERATOR
         assert operator.states()["app/blog"] == "prepared"

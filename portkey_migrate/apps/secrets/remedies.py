@@ -11,7 +11,7 @@ from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.writers import Manifest, Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.hints import Fix
-from portkey_migrate.core.model import CLUSTERS
+from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 
 
@@ -44,11 +44,11 @@ def make_equal(original: Manifest, copy: Manifest, context: Context) -> Iterator
 
 def _forget_requests(original: Manifest, context: Context) -> Iterator[Fix]:
     """cert-manager issues again if the key does not fit its latest request (facts/certificates-and-secrets#certificates)."""
-    namespace, certificate = original["metadata"]["namespace"], annotations_of(original).get(writers.CERTIFICATE_NAME)
-    requests = (found for found in readable(context, "target", "CertificateRequest.cert-manager.io") or ())
-    for request in (found for found in requests if found["metadata"]["namespace"] == namespace):
-        if annotations_of(request).get(writers.CERTIFICATE_NAME) == certificate:
-            yield from kubectl_lines(context, "target", ["-n", namespace, "delete", f"certificaterequest/{request['metadata']['name']}"])
+    key = ObjectKey("Certificate", original["metadata"]["namespace"], annotations_of(original).get(writers.CERTIFICATE_NAME, ""))
+    for certificate in readable(context, "target", key.kind) or ():
+        if ObjectKey.of(certificate) == key and (revision := value_at(certificate, "status.revision")):
+            delete = ["-n", key.namespace, "delete", "--ignore-not-found"]
+            yield from kubectl_lines(context, "target", delete, [f"certificaterequest/{key.name}-{revision}"])
 
 
 def _copy_values(key: ObjectKey, context: Context, *, with_annotations: bool) -> Iterator[Fix]:

@@ -13,7 +13,8 @@ from portkey_migrate.apps.images import digest
 from portkey_migrate.apps.objects.carrying import CarrySetting
 from portkey_migrate.apps.objects.changes import scaled
 from portkey_migrate.apps.objects.state import IMAGE, NEEDS_NO_START, SETTINGS, STATES, AppOnCluster
-from portkey_migrate.apps.secrets.writers import BY_HAND, CERT_MANAGER, Values, is_credential, values_of, writer_of
+from portkey_migrate.apps.secrets.remedies import SEAL_FOR_BOTH
+from portkey_migrate.apps.secrets.writers import BY_HAND, CERT_MANAGER, SEALED_SECRETS, Values, is_credential, values_of, writer_of
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.workloads import BUILT_IN, is_off, stopped_fields
 from portkey_migrate.core.model import CLUSTERS, matches
@@ -164,6 +165,8 @@ class _Comparison:
         if key.kind == "Secret" and (values_of(old, self.context) is Values.KEPT or (writer_of(old) is CERT_MANAGER and not is_credential(old))):
             obstacle = "each cluster generates its own"
             remedy = "Give K3s its values and annotations first (docs/reference/secrets.md)"
+        elif writer_of(old) is SEALED_SECRETS:
+            obstacle, remedy = "Sealed Secrets writes it", f"Apply its SealedSecret on K3s first. {SEAL_FOR_BOTH}"
         elif self._has_controller(key):
             obstacle, remedy = "a controller writes it", "Change it first where the controller on K3s reads it"
         elif deployers := key in assignment.objects and assignment.deployers.of(key):

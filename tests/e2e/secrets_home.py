@@ -30,7 +30,7 @@ class SecretsHome(FluxHome):
         self.wait_for_flux(self.source, revision)
         self.wait_for_flux(self.source, self.seal("canary-of-the-first-diary", wait_for("a sealing key", lambda: sealing_keys(self.source))[0]))
         self._mirror_the_wildcard()
-        wait_for("the certificate of diary", lambda: secret_of(self.source, "diary/diary-tls"))
+        wait_for("the certificates of diary", lambda: secret_of(self.source, "diary/diary-tls") and secret_of(self.source, "diary/diary-ca"))
 
     def seal(self, password, key):
         """Commits a new password for the app diary, and returns the revision."""

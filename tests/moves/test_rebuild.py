@@ -178,3 +178,13 @@ def test_edited_page_stays(rebuild, tmp_path, engine, folder):
     readme.write_text(edited := f"{readme.read_text()}Ask the neighbour for the key.\n")
     page = write_rebuild(rebuild(objects=[*talos_with_flux(), manifest("Secret/a/new")], engine=engine), tmp_path)
     assert (readme.read_text(), "Merge README.md.new" in page.edits[0]) == (edited, True)
+
+
+def test_generated_values_are_restored_after_their_controller_has_run(rebuild, tmp_path):
+    generator = {"refreshInterval": "0", "dataFrom": [{"sourceRef": {"generatorRef": {"kind": "Password", "name": "key"}}}]}
+    written = {"reconcile.external-secrets.io/data-hash": "1"}
+    objects = [manifest("ExternalSecret/wiki/key", generator), manifest("Secret/wiki/key", annotations=written)]
+    objects += [manifest("ExternalSecret/wiki/mail", {"refreshInterval": "1h"}), manifest("Secret/wiki/mail", annotations=written)]
+    page = rebuild(objects=objects).files["README.md"]
+    assert re.findall(r"save generated (.*)", page) == ["secret key wiki"]
+    assert "### Generated values" in page

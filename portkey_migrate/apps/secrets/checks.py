@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
+from portkey_migrate.apps.secrets.steps import is_replaced
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.conditions import condition_of
 from portkey_migrate.core.cluster.context import Context
@@ -20,6 +21,9 @@ from portkey_migrate.core.plan.secrets import hide
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import visible
 from portkey_migrate.systems.kube.clients import KUBECTL
+from portkey_migrate.systems.kube.secret import IS_AUTHORITY
+
+_OF_HELM = "/sh.helm.release."
 
 
 @check(
@@ -85,7 +89,10 @@ def secrets_are_equal(context: Context) -> CheckResult:
     """Secrets of the app have the same values on both clusters, unless a controller renews them. A generated value can be kept."""
     inventory = inventory_of(context)
     # In one evening, a store can have changed since K3s has ended.
-    names = sorted({*inventory.secrets, *inventory.tls_secrets}) if inventory.strategy == ROLLING else inventory.generated
+    read = {*inventory.secrets, *inventory.tls_secrets} if inventory.strategy == ROLLING else {*inventory.generated}
+    unread = [name.partition("/")[2] for name in inventory.objects if name.startswith("Secret/") and _OF_HELM not in name]
+    is_copied = context.migration.reached(context.subject, "prepared")
+    names = sorted({*read, *unread} if inventory.strategy == ROLLING else read)
     results = [*_regenerated(context)]
     different = []
     fixes: list[Fix] = []
@@ -93,7 +100,12 @@ def secrets_are_equal(context: Context) -> CheckResult:
         original, copy = (context.get(Ref(side, "Secret", *name.split("/"))).object for side in CLUSTERS)
         if original is None or copy is None:
             continue  # a Secret that is missing on the target will be copied; `secrets-are-there` reports one that is missing on the source
-        if (keys := differing_keys(original, copy)) and writers.values_of(original, context) is not writers.Values.RENEWED:
+        keys = differing_keys(original, copy)
+        if not keys or writers.values_of(original, context) is writers.Values.RENEWED:
+            continue
+        # The preparation stops at any other value that it does not replace. Afterwards, Talos can change a Secret that no Pod reads.
+        counts = (name in read or original.get(IS_AUTHORITY)) if is_copied else not is_replaced(original, context)
+        if counts:
             different.append(f"{name}: {', '.join(keys)}")
             fixes += make_equal(original, copy, context)
     values = {"value": len(different), "threshold": 0, "cluster": "both"}

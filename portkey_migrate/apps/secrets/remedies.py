@@ -7,12 +7,15 @@ from collections.abc import Iterator
 from portkey_migrate.apps.assignment.objects import annotations_of
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.objects.patch_commands import kubectl_lines, patch_command
+from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of
 from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.writers import Manifest, Values
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.hints import Fix
+from portkey_migrate.core.hints import Fix, arguments
 from portkey_migrate.core.model import CLUSTERS, value_at
 from portkey_migrate.core.model.changes import ObjectKey
+
+SEAL_FOR_BOTH = "Seal it with the key of K3s, which lacks the keys that Talos adds"
 
 
 def differing_keys(original: Manifest, copy: Manifest) -> list[str]:
@@ -25,11 +28,12 @@ def make_equal(original: Manifest, copy: Manifest, context: Context) -> Iterator
     name = f"{key.namespace}/{key.name}"
     is_kept = writers.values_of(original, context) is Values.KEPT
     if writer is writers.SEALED_SECRETS and writers.writer_of(copy) is writer:
-        yield Fix(f"Sealed Secrets writes {name}: apply the same SealedSecret on both clusters")
+        yield Fix(f"Sealed Secrets writes {name}: apply the same SealedSecret on both clusters. {SEAL_FOR_BOTH}")
     elif writer is writers.MIRROR and (mirrored := writers.original_of(copy)):
         yield Fix(f"{name} is a mirror: give {mirrored.namespace}/{mirrored.name} the same values on both clusters")
     elif writer is writers.EXTERNAL_SECRETS and not is_kept:
         yield Fix(f"External Secrets writes {name}. Let both clusters read the store again, and compare their stores if that does not help:")
+        yield from _copy_changed_stores(context)
         for side in CLUSTERS:
             for maker in writers.external_secrets_of(key, context, "source"):
                 annotate = ["-n", key.namespace, "annotate", f"externalsecret/{maker['metadata']['name']}"]
@@ -40,6 +44,13 @@ def make_equal(original: Manifest, copy: Manifest, context: Context) -> Iterator
         yield from _copy_values(key, context, with_annotations=is_kept)
         for extra in sorted((copy.get("data") or {}).keys() - (original.get("data") or {}).keys()):
             yield from patch_command(context, key.ref("target"), op="remove", path=f"/data/{extra}")
+
+
+def _copy_changed_stores(context: Context) -> Iterator[Fix]:
+    for task in context.plan.tasks.values():
+        stores = (key for key in map(ObjectKey.parse, task.copies) if "SecretStore" in key.kind)
+        if any(drift_of(key, context) is Drift.OUTDATED for key in stores):
+            yield Fix(to_copy=f"migrate advance {arguments(f'task/{task.name}')}")
 
 
 def _forget_requests(original: Manifest, context: Context) -> Iterator[Fix]:

@@ -57,12 +57,10 @@ class CopySecret(_OfSecret):
         return self.if_different(original, observed.object, context)
 
     def if_different(self, original: Manifest, copy: Manifest, context: Context) -> Fields:
-        """A seeded certificate that K3s has renewed since is replaced, so that Talos requests none."""
-        writer = writers.writer_of(original)
-        if writers.values_of(original, context) is Values.RENEWED:
-            return {MARK_FIELD: context.key} if writer is writers.CERT_MANAGER and drift_of(self.key, context) is Drift.OUTDATED else {}
-        if writer is writers.EXTERNAL_SECRETS:
-            return {}  # it follows its store, or `KeepValues` follows
+        if is_replaced(original, context):
+            return {MARK_FIELD: context.key}
+        if writers.values_of(original, context) is Values.RENEWED or writers.writer_of(original) is writers.EXTERNAL_SECRETS:
+            return {}  # External Secrets follows its store, or `KeepValues` follows
         what = f"Secret {self.namespace}/{self.secret} has another value on the target"
         result = block(what, make_equal(original, copy, context))  # only the operator can know which of the two values is correct
         raise Blocked(what, why=result.fix, check="secrets-are-equal", result=result)
@@ -131,6 +129,11 @@ class KeepValues(_OfSecret):
         if differing_keys(original, copy):
             return block(f"Secret {self.namespace}/{self.secret} has got new values again on Talos", make_equal(original, copy, context))
         return with_record(ok("it has the values of K3s"), self.key, context)
+
+
+def is_replaced(original: Manifest, context: Context) -> bool:
+    """Whether a task has copied a Secret that only K3s has changed since. With the newest certificate, Talos requests none."""
+    return writers.writer_of(original) not in writers.FROM_OTHER_OBJECTS and drift_of(ObjectKey.of(original), context) is Drift.OUTDATED
 
 
 def copy_secrets(inventory: AppInventory) -> list[CopySecret]:

@@ -72,10 +72,10 @@ def writer_of(setting: Manifest) -> Writer:
     return next(known, KUBERNETES if setting.get("type") == ACCOUNT_TOKEN else OTHER_CONTROLLER if owners else BY_HAND)
 
 
-def values_of(secret: Manifest, cluster: Cluster, side: str = "source") -> Values:
-    """`side`: the cluster that has this Secret."""
+def values_of(secret: Manifest, cluster: Cluster) -> Values:
+    """Of a Secret of K3s, or of the one cluster whose objects are given."""
     writer = writer_of(secret)
-    makers = external_secrets_of(ObjectKey.of(secret), cluster, side) if writer is EXTERNAL_SECRETS else []
+    makers = external_secrets_of(ObjectKey.of(secret), cluster, "source") if writer is EXTERNAL_SECRETS else []
     if any(is_written_once(maker) or (has_generator(maker) and not _rotates(maker)) for maker in makers):
         return Values.KEPT
     is_renewed = any(map(has_generator, makers)) or (writer is not BY_HAND and is_credential(secret))

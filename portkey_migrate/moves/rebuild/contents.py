@@ -84,7 +84,7 @@ class Contents:
 
     def generated(self) -> list[ObjectKey]:
         """The Secrets that a new cluster would generate anew, so that they would not fit the backups."""
-        return [key for key in self._lasting if key.kind == "Secret" and values_of(self.cluster[key], self._index, "target") is Values.KEPT]
+        return [key for key in self._lasting if key.kind == "Secret" and values_of(self.cluster[key], self._index) is Values.KEPT]
 
     def from_elsewhere(self) -> list[ObjectKey]:
         """The workloads and routes that no GitOps engine deploys. Those of a Helm release are given as that release."""

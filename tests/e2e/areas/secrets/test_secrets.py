@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 from tests.e2e.judge.users import ask
-from tests.e2e.secrets_home import REFLECTS, SecretsHome
+from tests.e2e.secrets_home import REFLECTS, REPOSITORY, SecretsHome
 from tests.e2e.site.network import run
 from tests.e2e.site.secret_controllers import renew_certificate, renew_sealing_key, secret_of, value_of
 from tests.e2e.site.waiting import wait_for
@@ -14,7 +14,8 @@ from tests.e2e.talos_page import follow
 from tests.support.lab_operator import encodings
 
 BLOCKED = 3
-KEY, CERTIFICATE, CA = "safe/safe-key", "diary/diary-tls", "cert-manager/home-ca"
+KEY, MAIL = "safe/safe-key", "safe/safe-mail"
+CERTIFICATE, CA, OWN_CA = "diary/diary-tls", "cert-manager/home-ca", "diary/diary-ca"
 STORE = "/apis/external-secrets.io/v1/clustersecretstores/store"
 REQUESTS = "/apis/cert-manager.io/v1/certificaterequests"
 
@@ -33,10 +34,10 @@ def follow_the_remedy(home, subject, check):
     """Runs the commands that `migrate preflight` prints for a check, and returns its message."""
     [result] = (result for result in home.json(f"preflight {subject}")["checks"] if result["check"] == check)
     lines = result["fix"].splitlines()
-    commands = lines[next(n for n, line in enumerate(lines) if "kubectl" in line) :]
+    commands = lines[next(n for n, line in enumerate(lines) if line.startswith(("kubectl", "migrate"))) :]
     script = "\n".join(line for line in commands if not line.startswith(("or accept", "- ")))
     assert max(map(len, script.splitlines())) < 68  # with its indentation, it fits the screen
-    run("bash", "-e", "-o", "pipefail", "-c", script, env=home.as_administrator)
+    run("bash", "-e", "-o", "pipefail", "-c", script, env=home.as_administrator, cwd=home.folder)
     return result["why"]
 
 
@@ -95,6 +96,14 @@ def move_the_apps(home, key):
     assert value_of(home.target, CERTIFICATE, "tls.crt") == value_of(home.source, CERTIFICATE, "tls.crt")
 
 
+def change_the_store(home):
+    file = "platform/configs/configs.yaml"
+    home.wait_for_flux(home.source, home.git.commit({file: (REPOSITORY / file).read_text().replace("value: first", "value: second")}))
+    wait_for("the new value on K3s", lambda: value_of(home.source, MAIL) == "second")
+    assert MAIL in follow_the_remedy(home, "app safe", "secrets-are-equal")
+    wait_for("the new value on Talos", lambda: value_of(home.target, MAIL) == "second")
+
+
 def take_both_back_and_move_them_again(home, key):
     for cluster in home.clusters:
         renew_certificate(cluster, CERTIFICATE)
@@ -104,11 +113,14 @@ def take_both_back_and_move_them_again(home, key):
     assert says("safe") == key
     renew_certificate(home.source, CERTIFICATE)
     home.migrate("preflight app diary")
+    change_the_store(home)
     for app in home.apps:
         assert "stays" not in home.do(f"rollback app {app} --to planned")
     assert secret_of(home.target, KEY) is None
+    renew_certificate(home.source, OWN_CA)
     for app in home.apps:
         home.do(f"advance app {app} --to committed")
+    assert value_of(home.target, OWN_CA, "tls.key") == value_of(home.source, OWN_CA, "tls.key")
     home.migrate("git")
     home.commit_what_migrate_wrote()
     home.do("advance task git-takes-over")

@@ -33,3 +33,11 @@ spec:
   rules:
   - host: diary.home.arpa
     http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: diary, port: {number: 80}}}}]}
+---
+# The app's own CA, whose Secret no Pod reads.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: diary-ca, namespace: diary}
+spec: {isCA: true, commonName: Diary CA, secretName: diary-ca, privateKey: {algorithm: ECDSA, size: 256}, issuerRef: {kind: ClusterIssuer, name: selfsigned}}
+---
+{apiVersion: cert-manager.io/v1, kind: Issuer, metadata: {name: diary-ca, namespace: diary}, spec: {ca: {secretName: diary-ca}}}

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import ClassVar
 
 from portkey_migrate.apps.objects.copying import replacing
-from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, has_changed_on_talos, with_record
+from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, has_changed_on_talos, was_copied, with_record
 from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.remedies import differing_keys, make_equal
 from portkey_migrate.apps.secrets.writers import Manifest, Values
@@ -133,7 +133,8 @@ class KeepValues(_OfSecret):
 
 def is_replaced(original: Manifest, context: Context) -> bool:
     """Whether a task has copied a Secret that only K3s has changed since. With the newest certificate, Talos requests none."""
-    return writers.writer_of(original) not in writers.FROM_OTHER_OBJECTS and drift_of(ObjectKey.of(original), context) is Drift.OUTDATED
+    key = ObjectKey.of(original)
+    return was_copied(key, context) and writers.writer_of(original) not in writers.FROM_OTHER_OBJECTS and drift_of(key, context) is Drift.OUTDATED
 
 
 def copy_secrets(inventory: AppInventory) -> list[CopySecret]:

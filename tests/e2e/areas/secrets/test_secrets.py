@@ -61,6 +61,11 @@ def renew_on_k3s(home):
     renew_certificate(home.source, CERTIFICATE)
     home.wait_for_flux(home.source, home.seal("canary-of-the-second-diary", renew_sealing_key(home.source)))
     wait_for("the new password", lambda: value_of(home.source, "diary/diary") == "canary-of-the-second-diary")
+    assert home.faults() == []
+    home.forget_users()  # they would take the new password for a changed answer
+    home.source.kubectl("delete", "pods", "--all", "--namespace=diary")
+    wait_for("the new diary", lambda: says("diary") == "canary-of-the-second-diary")
+    home.start_users({f"http://{app}.home.arpa/": app for app in home.apps})
 
 
 def refuse_what_would_not_work(home):

@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from tests.homes.remedies import fix_of
 
 PLAN = "phases/migration.yaml"
@@ -24,7 +25,7 @@ def test_accepted_image_is_shown_and_covers_no_other_one(load):
     assert fix_of(home, "images-outlive-k3s").endswith("phases/migration.yaml:\n- app/bot:images:own-database:1")
 
     home.edit(PLAN, line, "- app/bot:images")  # as releases have printed it
-    home.edit(PLAN, "edition: 6", "edition: 5")
+    home.edit(PLAN, f"edition: {NEWEST_EDITION}", "edition: 5")
     printed = home.migrate("preflight")
     assert printed.code == 0
     assert "app/bot:images:own-database:1" in printed.text

@@ -7,6 +7,7 @@ from copy import deepcopy
 import pytest
 import yaml
 
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from tests.homes.remedies import blocks, fix_of, pods_of
 
 CHECK = "nothing-else-mounts-the-volume"
@@ -83,7 +84,7 @@ def test_reader_is_a_loss_that_the_plan_can_accept_but_gets_no_copy(home):
 
 def test_plan_of_an_earlier_release_gets_a_warning_for_a_reader(home):
     only_reads(home)
-    home.edit("phases/migration.yaml", "edition: 6", "edition: 5")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", "edition: 5")
     assert home.findings("app", "notes")["app/notes", CHECK] == "warn"
     assert [*blocked_apps(home)] == ["saver"]
 

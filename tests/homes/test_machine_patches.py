@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.lab.machines import talos_config
 from portkey_migrate.systems.k3s import hardware
 from portkey_migrate.systems.talos.configuration import Setup
@@ -80,7 +81,7 @@ def test_cards_keep_their_settings_beside_the_patch_and_one_with_only_a_vlan_get
 def test_vlans_without_a_patch_are_named_once(load, more, edition, verdict):
     home = load("boards")
     home.init()
-    home.edit("phases/migration.yaml", "edition: 6", f"edition: {edition}")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", f"edition: {edition}")
     give_links(home, more)
     result = result_of(home, NETWORK)
     assert (result["verdict"], result["why"].count("vlan10"), result["fix"].count("migrate init --replan")) == (verdict, 1, 1)
@@ -124,7 +125,7 @@ def test_each_control_plane_gets_the_flags_of_the_server_and_only_its_machine_th
 def test_flags_without_their_patch_lead_to_a_new_plan(load, edition, verdict):
     home = load("boards")
     home.init()
-    home.edit("phases/migration.yaml", "edition: 6", f"edition: {edition}")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", f"edition: {edition}")
     node(home, "attic")["metadata"]["annotations"] = ANNOTATIONS
     result = result_of(home, OPTIONS)
     assert (result["verdict"], result["fix"].count("migrate init --replan")) == (verdict, 1)

@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from tests.homes.machines import give_attic_32_bits, taint_cellar
 from tests.homes.remedies import blocks, build_images_for, fix_of, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
@@ -60,7 +61,7 @@ def test_order_in_which_talos_has_no_machine_for_an_image_cannot_finish(load):
     home.init()
     build_images_for(home, "arm64")
     assert "let `migrate init --replan` write another order" in fix_of(home, "plan-can-finish")
-    home.edit("phases/migration.yaml", "edition: 6", "edition: 2")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", "edition: 2")
     assert blocks(home) == set()
 
 

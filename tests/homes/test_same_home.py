@@ -2,6 +2,7 @@
 
 import pytest
 
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, service, website, workload
 
@@ -69,7 +70,7 @@ def test_setting_that_names_a_network_of_k3s_is_a_loss_only_if_talos_has_another
     home.edit("phases/migration.yaml", "services: 10.43.", "services: 10.45.")
     [loss] = results(home, "app-trusts-the-new-proxies")
     assert (loss["verdict"], loss["fix"].splitlines()[-1]) == ("block", f"- app/wiki:networks:{setting[:5]}.0.0/16")
-    home.edit("phases/migration.yaml", "edition: 6", "edition: 5")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", "edition: 5")
     assert [result["verdict"] for result in results(home, "app-trusts-the-new-proxies")] == ["warn"]
 
 
@@ -147,7 +148,7 @@ def test_value_that_a_new_label_would_generate_again_is_refused_before_anything_
     maker = manifest("ExternalSecret/wiki/key", spec)
     home = load("three-machines", maker, manifest("Secret/wiki/key", owner=maker), *website("wiki", "wiki", secrets=["key"]))
     home.init()
-    home.edit("phases/migration.yaml", "edition: 6", "edition: 5")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", "edition: 5")
     [refusal] = results(home, "secrets-are-equal")
     assert (refusal["verdict"], 'refreshInterval: "0"' in refusal["fix"]) == ("block", True)
     home.k3s.put({**maker, "spec": {**spec, "refreshInterval": "0"}})
@@ -201,7 +202,7 @@ def test_tunnel_does_not_move_before_an_app_with_a_route(load, origins, verdicts
     for file in home.folder.glob("phases/[0-9]*.yaml"):
         file.write_text(file.read_text().replace("app: edge", "app: @").replace("app: wiki", "app: edge").replace("app: @", "app: wiki"))
     found = results(home, "tunnel-reaches-all-routes")
-    home.edit("phases/migration.yaml", "edition: 6", "edition: 5")
+    home.edit("phases/migration.yaml", f"edition: {NEWEST_EDITION}", "edition: 5")
     assert [result["verdict"] for result in (*found, *results(home, "tunnel-reaches-all-routes"))] == verdicts
 
 

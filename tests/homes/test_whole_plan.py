@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from portkey_migrate.apps.secrets.writers import SEALING_KEY
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from tests.homes.remedies import blocks, fix_of, manifests_in, pods_of, with_pods
 from tests.support.loaded_home import fresh_talos
 from tests.support.manifests import manifest, of_kustomization, workload
@@ -62,7 +63,7 @@ def test_first_machine_waits_for_a_later_one_unless_its_phase_accepts_that(load)
 def test_later_machine_only_warns_in_a_plan_of_an_earlier_edition(load):
     home = load("three-machines", *NOTES)
     home.init()
-    home.edit(PLAN, "edition: 6", "edition: 2")
+    home.edit(PLAN, f"edition: {NEWEST_EDITION}", "edition: 2")
     home.ssh = answer_as_a_board
     assert home.findings() == {("K3s", "machine-firmware-fits"): "warn"}
     assert home.findings("node", "cellar")["node/cellar", "plan-can-finish"] == "warn"

@@ -11,6 +11,7 @@ from portkey_migrate.apps.workloads.scaling import Scale
 from portkey_migrate.commands.inspection.files import files
 from portkey_migrate.commands.session.inspect import _warnings
 from portkey_migrate.core.model import Task
+from portkey_migrate.core.model.findings import NEWEST_EDITION
 from portkey_migrate.core.model.results import FOR_THE_QUESTION
 from portkey_migrate.core.model.tasks import Commands
 from portkey_migrate.core.ports import CommandResult, DnsReply
@@ -81,7 +82,7 @@ def test_plan_that_gives_the_ingress_another_address_blocks_unless_it_is_of_an_e
     assert "- node/attic:addresses" in result.fix
     assert addresses_are_kept(replace(context, plan=replace(context.plan, edition=0))).verdict == "warn"
     settings = tmp_path / "phases/migration.yaml"
-    settings.write_text(settings.read_text().replace("\nedition: 6 ", "\n"))
+    settings.write_text(settings.read_text().replace(f"\nedition: {NEWEST_EDITION} ", "\n"))
     assert addresses_are_kept(replace(context, plan=load(tmp_path))).verdict == "warn"
 
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple
 
-#: What `migrate init` writes, and the edition of all rows that are new in 0.4.0. A version adds at most one edition.
-NEWEST_EDITION = 6
+#: What `migrate init` writes, and the edition of all rows that are new in 0.5.0. A version adds at most one edition.
+NEWEST_EDITION = 7
 
 
 class Row(NamedTuple):

@@ -10,7 +10,9 @@ FIRST_STATES = {"planned", "todo", "k3s", "pending"}
 LAST_STATES = {"committed", "done", "joined", "closed"}
 #: Talos replaces K3s in these stories, or takes the address of its ingress, so apps restart on other nodes or are down together.
 WITH_MACHINES = ("node", "all-at-once", "addresses", "failed-installation")
-INSIDE_A_ROLLBACK = ("downtime-of-rollback", "in-removal")
+INSIDE_A_ROLLBACK = ("downtime-of-rollback", "in-removal", "first-pass-back", "half-switched-back")
+#: By story: the task that relocates the app's volumes, and the node that has them before the story and at its end.
+RELOCATIONS = {"relocation": ("on-k3s", "attic", "porch"), "relocation-on-talos": ("on-talos", "attic", "cellar")}
 
 
 def run(operator, *argv):
@@ -49,4 +51,7 @@ def reasons_against(operator, point):
         {"name": app.name, "method": app.method, "strategy": app.strategy, "state": states[f"app/{app.name}"], "outage_budget_seconds": app.outage}
         for app in plan.apps.values()
     ]
+    if point.story in RELOCATIONS:
+        task, old, new = RELOCATIONS[point.story]
+        apps[0] |= {"machine": new, "fences": [f"pm-fence-task-{task}"]} if states[f"task/{task}"] == "done" else {"machine": old}
     return operator.lab.ask("verdict", request={"apps": apps, "machines": point.story in WITH_MACHINES})["reasons"]

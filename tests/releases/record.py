@@ -63,9 +63,9 @@ class Recorder:
 
         def kept_point(points, what):
             point(points, what)
-            name, step = json.loads(self.wanted.read_text())
-            if name and what.startswith("after ") and not (self.out / name).exists() and self.newest_step().startswith(step):
-                self.keep(name, points.world.now)
+            for name, step in json.loads(self.wanted.read_text()).items():
+                if what.startswith("after ") and not (self.out / name).exists() and self.newest_step().startswith(step):
+                    self.keep(name, points.world.now)
 
         Simulation.take_effect, person.act, CrashPoints._point = recorded_effect, recorded_act, kept_point
 
@@ -134,8 +134,9 @@ def record(story, plan, work):
             recorder.wanted.write_text(json.dumps(command.keep_inside))
             lab.ask("advance", seconds=command.wait)
             result = processes.start(command.line.split(), work / "plan", work / "state", lab.path, folder=work / "output").wait()
-            if result.code != command.exit or not (recorder.out / command.keep_inside[0]).exists():
-                sys.exit(f"`migrate {command.line}` ended with {result.code}, or has no step {command.keep_inside[1]!r}:\n{result.out}{result.err}")
+            missed = [step for name, step in command.keep_inside.items() if not (recorder.out / name).exists()]
+            if result.code != command.exit or missed:
+                sys.exit(f"`migrate {command.line}` ended with {result.code}. Steps that it has not run: {missed}\n{result.out}{result.err}")
             if command.keep:
                 recorder.keep(command.keep, lab.ask("stats")["now"])
     pack(recorder.out, plan)

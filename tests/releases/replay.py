@@ -53,7 +53,7 @@ def points():
         for story, told in STORIES.items()
         for recording in sorted(HERE.glob(f"*/{story}/recording.tar.xz"))
         for command in told.commands
-        for name in (command.keep_inside[0], command.keep)
+        for name in (*command.keep_inside, command.keep)
         if name
     ]
 

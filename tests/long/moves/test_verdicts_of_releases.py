@@ -1,4 +1,4 @@
-"""`migrate preflight` gives the plans of releases the verdicts that 723e3c26 has given them. It may add warnings, and nothing that blocks.
+"""`migrate preflight` gives the plans of releases the verdicts that 9ab15901 has given them. It may add warnings, and nothing that blocks.
 
 That commit has run this file to record them (tests/releases/README.md#verdicts), so it uses only the helpers which that commit has.
 """
@@ -26,8 +26,8 @@ from tests.support.manifests import manifest, workload
 pytestmark = pytest.mark.world("fork")
 PLAN = "phases/migration.yaml"
 NOTES = [manifest("Namespace//notes"), workload("Deployment/notes/notes")]
-#: What `migrate init` of the releases has written.
-ENDINGS = {"0": "", "1": "accept-losses:\n", **{str(n): f"edition: {n}\naccept-losses:\n" for n in (2, 3, 4, 5)}}
+#: What `migrate init` of the releases has written. The last one stays in the plan.
+ENDINGS = {"0": "", "1": "accept-losses:\n", **{str(n): f"edition: {n}\naccept-losses:\n" for n in (2, 3, 4, 6, 5)}}
 
 
 def compare(name, printed):
@@ -37,7 +37,7 @@ def compare(name, printed):
         with Path(file).open("a") as record:
             yaml.safe_dump({name: sorted(found)}, record)
         return
-    recorded = set(yaml.safe_load((HERE / "723e3c26/verdicts.yaml").read_text())[name])
+    recorded = set(yaml.safe_load((HERE / "9ab15901/verdicts.yaml").read_text())[name])
     assert {line for line in found if line in recorded or not line.startswith("warn ")} == recorded, name
 
 

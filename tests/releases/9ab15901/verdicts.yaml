@@ -1,149 +1,3 @@
-image accepted:
-- exit 0
-image 0:
-- block app/bot images-outlive-k3s
-- exit 3
-image 1:
-- block app/bot images-outlive-k3s
-- exit 3
-image 2:
-- block app/bot images-outlive-k3s
-- exit 3
-image 3:
-- block app/bot images-outlive-k3s
-- exit 3
-image 4:
-- block app/bot images-outlive-k3s
-- exit 3
-image 5:
-- block app/bot images-outlive-k3s
-- exit 3
-address accepted:
-- exit 0
-address 0:
-- exit 0
-- warn K3s addresses-are-kept
-address 1:
-- exit 0
-- warn K3s addresses-are-kept
-address 2:
-- block K3s addresses-are-kept
-- exit 3
-address 3:
-- block K3s addresses-are-kept
-- exit 3
-address 4:
-- block K3s addresses-are-kept
-- exit 3
-address 5:
-- block K3s addresses-are-kept
-- exit 3
-host port accepted:
-- exit 0
-host port 0:
-- exit 0
-- warn app/notes app-needs-no-host-port
-host port 1:
-- block app/notes app-needs-no-host-port
-- exit 3
-host port 2:
-- block app/notes app-needs-no-host-port
-- exit 3
-host port 3:
-- block app/notes app-needs-no-host-port
-- exit 3
-host port 4:
-- block app/notes app-needs-no-host-port
-- exit 3
-host port 5:
-- block app/notes app-needs-no-host-port
-- exit 3
-architecture accepted:
-- exit 0
-architecture 0:
-- exit 0
-- warn app/notes images-fit-the-machines
-architecture 1:
-- exit 0
-- warn app/notes images-fit-the-machines
-architecture 2:
-- exit 0
-- warn app/notes images-fit-the-machines
-architecture 3:
-- block K3s plan-can-finish
-- block app/notes images-fit-the-machines
-- exit 3
-architecture 4:
-- block K3s plan-can-finish
-- block app/notes images-fit-the-machines
-- exit 3
-architecture 5:
-- block K3s plan-can-finish
-- block app/notes images-fit-the-machines
-- exit 3
-order accepted:
-- block app/notes images-fit-the-machines
-- exit 3
-- warn K3s plan-can-finish
-later machine 0:
-- exit 0
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-- warn node/cellar plan-can-finish
-later machine 1:
-- exit 0
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-- warn node/cellar plan-can-finish
-later machine 2:
-- exit 0
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-- warn node/cellar plan-can-finish
-later machine 3:
-- block node/cellar plan-can-finish
-- exit 3
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-later machine 4:
-- block node/cellar plan-can-finish
-- exit 3
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-later machine 5:
-- block node/cellar plan-can-finish
-- exit 3
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-later machine accepted:
-- exit 0
-- warn node/cellar etcd-snapshot-is-fresh
-- warn node/cellar installer-image-exists
-- warn node/cellar plan-can-finish
-proxies 0:
-- exit 0
-- warn app/notes app-trusts-the-new-proxies
-- warn app/sso app-trusts-the-new-proxies
-proxies 1:
-- exit 0
-- warn app/notes app-trusts-the-new-proxies
-- warn app/sso app-trusts-the-new-proxies
-proxies 2:
-- exit 0
-- warn app/notes app-trusts-the-new-proxies
-- warn app/sso app-trusts-the-new-proxies
-proxies 3:
-- exit 0
-- warn app/notes app-trusts-the-new-proxies
-- warn app/sso app-trusts-the-new-proxies
-proxies 4:
-- exit 0
-- warn app/notes app-trusts-the-new-proxies
-- warn app/sso app-trusts-the-new-proxies
-proxies 5:
-- block app/notes app-trusts-the-new-proxies
-- block app/sso app-trusts-the-new-proxies
-- exit 3
 1ea84a22/addresses:
 - exit 0
 1ea84a22/all-at-once:
@@ -198,4 +52,179 @@ proxies 5:
 - block app/renovate app-is-as-planned
 - block app/zerotier app-is-as-planned
 - block app/zot app-is-as-planned
+- exit 3
+- warn node/metal3 plan-can-finish
+9ab15901/relocation:
+- exit 0
+- warn app/notes backup-is-fresh
+9ab15901/relocation-on-talos:
+- exit 0
+- warn app/notes backup-is-fresh
+image accepted:
+- exit 0
+image 0:
+- block app/bot images-outlive-k3s
+- exit 3
+image 1:
+- block app/bot images-outlive-k3s
+- exit 3
+image 2:
+- block app/bot images-outlive-k3s
+- exit 3
+image 3:
+- block app/bot images-outlive-k3s
+- exit 3
+image 4:
+- block app/bot images-outlive-k3s
+- exit 3
+image 6:
+- block app/bot images-outlive-k3s
+- exit 3
+image 5:
+- block app/bot images-outlive-k3s
+- exit 3
+address accepted:
+- exit 0
+address 0:
+- exit 0
+- warn K3s addresses-are-kept
+address 1:
+- exit 0
+- warn K3s addresses-are-kept
+address 2:
+- block K3s addresses-are-kept
+- exit 3
+address 3:
+- block K3s addresses-are-kept
+- exit 3
+address 4:
+- block K3s addresses-are-kept
+- exit 3
+address 6:
+- block K3s addresses-are-kept
+- exit 3
+address 5:
+- block K3s addresses-are-kept
+- exit 3
+host port accepted:
+- exit 0
+host port 0:
+- exit 0
+- warn app/notes app-needs-no-host-port
+host port 1:
+- block app/notes app-needs-no-host-port
+- exit 3
+host port 2:
+- block app/notes app-needs-no-host-port
+- exit 3
+host port 3:
+- block app/notes app-needs-no-host-port
+- exit 3
+host port 4:
+- block app/notes app-needs-no-host-port
+- exit 3
+host port 6:
+- block app/notes app-needs-no-host-port
+- exit 3
+host port 5:
+- block app/notes app-needs-no-host-port
+- exit 3
+architecture accepted:
+- exit 0
+architecture 0:
+- exit 0
+- warn app/notes images-fit-the-machines
+architecture 1:
+- exit 0
+- warn app/notes images-fit-the-machines
+architecture 2:
+- exit 0
+- warn app/notes images-fit-the-machines
+architecture 3:
+- block K3s plan-can-finish
+- block app/notes images-fit-the-machines
+- exit 3
+architecture 4:
+- block K3s plan-can-finish
+- block app/notes images-fit-the-machines
+- exit 3
+architecture 6:
+- block K3s plan-can-finish
+- block app/notes images-fit-the-machines
+- exit 3
+architecture 5:
+- block K3s plan-can-finish
+- block app/notes images-fit-the-machines
+- exit 3
+order accepted:
+- block app/notes images-fit-the-machines
+- exit 3
+- warn K3s plan-can-finish
+later machine 0:
+- exit 0
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+- warn node/cellar plan-can-finish
+later machine 1:
+- exit 0
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+- warn node/cellar plan-can-finish
+later machine 2:
+- exit 0
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+- warn node/cellar plan-can-finish
+later machine 3:
+- block node/cellar plan-can-finish
+- exit 3
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+later machine 4:
+- block node/cellar plan-can-finish
+- exit 3
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+later machine 6:
+- block node/cellar plan-can-finish
+- exit 3
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+later machine 5:
+- block node/cellar plan-can-finish
+- exit 3
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+later machine accepted:
+- exit 0
+- warn node/cellar etcd-snapshot-is-fresh
+- warn node/cellar installer-image-exists
+- warn node/cellar plan-can-finish
+proxies 0:
+- exit 0
+- warn app/notes app-trusts-the-new-proxies
+- warn app/sso app-trusts-the-new-proxies
+proxies 1:
+- exit 0
+- warn app/notes app-trusts-the-new-proxies
+- warn app/sso app-trusts-the-new-proxies
+proxies 2:
+- exit 0
+- warn app/notes app-trusts-the-new-proxies
+- warn app/sso app-trusts-the-new-proxies
+proxies 3:
+- exit 0
+- warn app/notes app-trusts-the-new-proxies
+- warn app/sso app-trusts-the-new-proxies
+proxies 4:
+- exit 0
+- warn app/notes app-trusts-the-new-proxies
+- warn app/sso app-trusts-the-new-proxies
+proxies 6:
+- block app/notes app-trusts-the-new-proxies
+- block app/sso app-trusts-the-new-proxies
+- exit 3
+proxies 5:
+- block app/notes app-trusts-the-new-proxies
+- block app/sso app-trusts-the-new-proxies
 - exit 3

@@ -2,7 +2,7 @@
 
 import json
 import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import yaml
 
@@ -67,6 +67,10 @@ class Deployer:
     def upgrade(self, home, cluster, revision):
         raise NotImplementedError
 
+    def forcing(self):
+        """The same deployer with the option that overrides a conflict, if it has one and needs it."""
+        return self
+
 
 @dataclass(frozen=True)
 class Kubectl(Deployer):
@@ -75,10 +79,17 @@ class Kubectl(Deployer):
     def upgrade(self, home, cluster, revision):
         return _complaints(home, cluster, programs.find("kubectl"), "apply", *self.options, "--filename=-", stdin=revision.manifests())
 
+    def forcing(self):
+        return replace(self, options=(*self.options, "--force-conflicts")) if self.options else self
+
 
 @dataclass(frozen=True)
 class Helm(Deployer):
     packages: tuple = programs.CONDA_PACKAGES
+    options: tuple = ()
+
+    def forcing(self):
+        return self if self.packages == programs.HELM_3_PACKAGES else replace(self, options=("--force-conflicts",))
 
     def upgrade(self, home, cluster, revision):
         chart = home.home / "charts" / revision.app
@@ -86,7 +97,7 @@ class Helm(Deployer):
         (chart / "Chart.yaml").write_text("apiVersion: v2\nname: owned\nversion: 1.0.0\n")
         (chart / "templates/all.yaml").write_text(revision.manifests())
         helm = programs.conda_folder(self.packages) / "bin/helm"
-        return _complaints(home, cluster, helm, "upgrade", "--install", revision.app, chart, f"--namespace={revision.app}")
+        return _complaints(home, cluster, helm, "upgrade", "--install", revision.app, chart, f"--namespace={revision.app}", *self.options)
 
 
 class Flux(Deployer):

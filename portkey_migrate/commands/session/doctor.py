@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, NamedTuple, cast
 
 from portkey_migrate.apps.nodes.k3s_servers import CONTROL_PLANE, ETCD, address_of, labels_of
+from portkey_migrate.commands.report.repair import COMMAND as REPAIR
 from portkey_migrate.commands.session import notifications
 from portkey_migrate.commands.session.connections import Connections, environment
 from portkey_migrate.commands.session.end_of_k3s import is_finished
@@ -23,6 +24,7 @@ from portkey_migrate.commands.session.needed_calls import privileges_of
 from portkey_migrate.commands.session.other_migrations import other_migration_in
 from portkey_migrate.commands.session.plan_files import load_plan
 from portkey_migrate.commands.session.prompts import Options
+from portkey_migrate.commands.session.repair import unrepaired_workloads
 from portkey_migrate.core.cluster.context import context_without_journal
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, NoTarget, Unreachable
 from portkey_migrate.core.hints import Fix, Hint
@@ -32,7 +34,7 @@ from portkey_migrate.core.model.talos_settings import minor
 from portkey_migrate.core.model.versions import VERSIONS
 from portkey_migrate.core.ports import Attended, CommandResult, RunAttended
 from portkey_migrate.core.sizes import GIB, MIB
-from portkey_migrate.core.text import count, shell_line, shell_word
+from portkey_migrate.core.text import count, listed, shell_line, shell_word
 from portkey_migrate.data.exports.repository import EXPORTS, Exports, is_supported, least_version
 from portkey_migrate.journal import seal
 from portkey_migrate.journal.queries import ReadOnlyJournal
@@ -51,6 +53,7 @@ LIMIT = 5.0  # seconds for one command or request
 _CLOCK_LIMIT = 10.0  # seconds; certificates of the new cluster are valid from the time of this machine
 _JOURNAL_SPACE, _SNAPSHOT_SPACE = 200 * MIB, 2048 * MIB  # a phase makes several snapshots of some hundred MiB
 _COMMAND = "command migrate"
+_MOVED = "moved apps"
 Version = tuple[int, ...]
 #: The first Helm with each option, or with charts from a registry (facts/platform-components#helm).
 _HELM_NEEDS = {
@@ -81,7 +84,19 @@ def examine(folder: Path, state: Path, options: Options) -> tuple[list[Finding],
         seal.refuse_untrusted(state, connections.name)
         journal = ReadOnlyJournal(state)
         connections = connections.with_journal(journal, options)
-    return Examination(plan, connections, state, journal).run(), connections.name
+    findings = Examination(plan, connections, state, journal).run()
+    if journal is not None and any(one.topic == "Talos API" and one.result.passes for one in findings):
+        findings += _need_for_a_repair(connections, journal)
+    return findings, connections.name
+
+
+def _need_for_a_repair(connections: Connections, journal: ReadOnlyJournal) -> list[Finding]:
+    try:
+        names = unrepaired_workloads(connections.kube("target"), journal)
+    except MigrateError as error:
+        return [Finding(_MOVED, warn(f"they were not read: {error.what}", Fix(to_copy=REPAIR)))]
+    what = f"a setting that you remove from {listed(names)} can stay in effect, because an earlier release has kept the fields"
+    return [Finding(_MOVED, warn(what, Fix(to_copy=REPAIR)))] if names else []
 
 
 def beside_checks(plan: Plan, connections: Connections, state: Path, *, has_k3s: bool) -> list[Finding]:

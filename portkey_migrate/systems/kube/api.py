@@ -19,7 +19,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.systems.kube import claim_users, drain, helm_values, kubectl_commands, operation, relay, secret, template, volume_place
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
 from portkey_migrate.systems.kube.container_log import ContainerLogs
-from portkey_migrate.systems.kube.http_client import ApiReply, HttpClient, RequestFailed
+from portkey_migrate.systems.kube.http_client import ApiReply, Body, HttpClient, RequestFailed
 from portkey_migrate.systems.kube.questions import KubeQuestions
 from portkey_migrate.systems.settings import KubeContext
 
@@ -160,7 +160,7 @@ class Kube(KubeQuestions, ContainerLogs):
         what: str,
         *,
         query: Mapping[str, str] | None = None,
-        body: Mapping[str, Any] | None = None,
+        body: Body | None = None,
         accept: str = "application/json",
     ) -> ApiReply:
         """Like `get`, also for a POST that changes nothing, such as a dry run. A POST returns any status below 500."""

@@ -37,7 +37,10 @@ from portkey_migrate.systems.local import log
 CONNECT = 5.0  # seconds to open a connection
 _UNQUOTED = "/?%:@!$&'()*+,;=~"  # characters that are not quoted; the path of an app can contain a query and quoted characters
 _MERGE_PATCH = "application/merge-patch+json"
+_JSON_PATCH = "application/json-patch+json"
 _UNAUTHORIZED = 401
+#: An object, or the operations of a JSON patch.
+Body = Mapping[str, Any] | list[dict[str, Any]]
 
 
 class RequestFailed(NoReply):
@@ -115,12 +118,13 @@ class HttpClient:
         path: str,
         *,
         query: Mapping[str, str] | None = None,
-        body: Mapping[str, Any] | None = None,
+        body: Body | None = None,
         headers: Mapping[str, str] | None = None,
         timeout: float,
     ) -> ApiReply:
         """Sends one request and returns its complete reply, or raises `RequestFailed`. `timeout`: seconds without data."""
-        content = _MERGE_PATCH if method == "PATCH" else "application/json"
+        patch = _JSON_PATCH if isinstance(body, list) else _MERGE_PATCH
+        content = patch if method == "PATCH" else "application/json"
         all_headers = {**(headers or {}), **({"Content-Type": content} if body is not None else {})}
         try:
             response = self._send(method, path, query or {}, body, all_headers, timeout)
@@ -163,7 +167,7 @@ class HttpClient:
         method: str,
         path: str,
         query: Mapping[str, str],
-        body: Mapping[str, Any] | None,
+        body: Body | None,
         headers: Mapping[str, str],
         timeout: float,
         *,

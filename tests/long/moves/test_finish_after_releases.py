@@ -31,6 +31,7 @@ def test_talos_takes_over_the_address_of_k3s(tmp_path, monkeypatch):
         file.write_text(yaml.safe_dump(plan, sort_keys=False))
         assert {("Proxmox", "disk of K3s"), ("Proxmox", "Snapshot")} <= finish(operator)
         assert "has taken over 192.168.1.100" in (operator.state / "closing-report.md").read_text()
+        assert "No object needs a repair" in said(operator.run_command("doctor", "--repair"))
 
 
 def test_snapshots_are_removed_without_the_kubeconfig_of_k3s(tmp_path, monkeypatch):
@@ -42,3 +43,4 @@ def test_snapshots_are_removed_without_the_kubeconfig_of_k3s(tmp_path, monkeypat
         operator.lab.ask("point", host="vaultwarden.themainfreak.com", address="192.168.0.160")
         assert "K3s cannot be reached, so it was not checked" in said(operator.run_command("finish", "--dry-run", "--source-context", "deleted"))
         assert {("Ceph", "Snapshot"), ("Proxmox", "Snapshot")} <= finish(operator, "--source-context", "deleted")
+        assert "kubeconfig of an administrator" in said(operator.run_command("doctor", "--repair"))  # Talos has only the printed role

@@ -8,25 +8,50 @@ import click
 
 from portkey_migrate.commands.cli import options, printing, run_command
 from portkey_migrate.commands.report.doctor import Doctor
-from portkey_migrate.core.errors import MigrateError, Refused
+from portkey_migrate.core.errors import MigrateError, Refused, Usage
 from portkey_migrate.journal.read import load
 
 
 @click.command("doctor", cls=run_command.Verb, busy="Trying each connection")
+@click.option("--repair", is_flag=True, help="Repair what releases up to 0.4.0 have moved, so that removing a setting takes effect.")
+@click.option("-y", "--yes", is_flag=True, help="With --repair: do not ask. It never deletes a setting.")
 @options.clusters
 @options.output("table", "json", "yaml", "name", "markdown")
 @options.folders
-def command(shared: run_command.SharedOptions) -> int:
+def command(shared: run_command.SharedOptions, *, repair: bool) -> int:
     """Checks this machine and its access to the clusters, the machines and Proxmox.
 
     It needs no journal, asks nothing, changes nothing, and waits some seconds at most for each system. Exit 3 if something does not work.
+
+    With --repair, it gives kubectl, Helm, Flux and Argo CD the fields that `migrate` still manages, and lists the removed settings that are still
+    in effect. It shows the objects and asks first. It also works without K3s, and after `migrate finish`.
     """
     from portkey_migrate.commands.session import doctor
 
+    if repair:
+        return _repair(shared)
     findings, world = doctor.examine(shared.plan_folder, shared.state_folder, shared.options())
     page = Doctor(findings, world, is_finished=_is_finished(shared.state_folder))
     printing.result(page, shared.output)
     return Refused.exit if page.problems else 0
+
+
+def _repair(shared: run_command.SharedOptions) -> int:
+    from portkey_migrate.commands.session.prompts import Prompter
+    from portkey_migrate.commands.session.repair import Repairs
+
+    given = shared.options()
+    printing.busy_with("Reading all objects")
+    repairs = Repairs.read(shared.plan_folder, shared.state_folder, given)
+    findings, prompter = repairs.findings, Prompter(given, None)
+    if findings.to_repair:
+        printing.notice(findings.preview())
+        if prompter.confirm("Repair them?"):
+            repairs.apply()
+    printing.result(findings, shared.output)
+    if findings.repaired == findings.to_repair:
+        return 0
+    return Refused.exit if prompter.can_answer(severe=False) else Usage.exit
 
 
 def _is_finished(state_folder: Path) -> bool:

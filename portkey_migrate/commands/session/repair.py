@@ -1,0 +1,206 @@
+"""`migrate doctor --repair`: gives the deployers the fields that releases up to 0.4.0 have kept (docs/reference/upgrading.md).
+
+It records nothing, because it also runs after `migrate finish`. Each object gets one patch, which changes no value and can be repeated.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from http import HTTPStatus
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from portkey_migrate.apps.earlier_releases.field_owners import MANAGER, ManagedObject, Manifest, Repair
+from portkey_migrate.apps.platform.shared_deployers import objects_of
+from portkey_migrate.commands.report.repair import COMMAND, Findings, Place, Setting
+from portkey_migrate.commands.session.connections import environment
+from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.core.cluster.names import STAND_IN_FIELD
+from portkey_migrate.core.cluster.workloads import BUILT_IN
+from portkey_migrate.core.errors import MigrateError, NoKubeconfig, Refused, Unreachable, WrongCluster
+from portkey_migrate.core.hints import Hint
+from portkey_migrate.core.model import CLUSTERS, AppInventory, value_at
+from portkey_migrate.core.model.changes import ObjectKey
+from portkey_migrate.core.text import count, listed
+from portkey_migrate.journal import seal
+from portkey_migrate.journal.queries import ReadOnlyJournal
+from portkey_migrate.moves import kinds
+from portkey_migrate.systems.kube.clients import KUBECTL
+from portkey_migrate.systems.kube.listings import PASSING, list_everything
+
+if TYPE_CHECKING:
+    from portkey_migrate.commands.session.connections import Connections
+    from portkey_migrate.commands.session.prompts import Options
+    from portkey_migrate.journal.rows import Subject
+    from portkey_migrate.systems.kube.api import Kube
+    from portkey_migrate.systems.kube.catalog import Kind
+
+_AS_ADMINISTRATOR = Hint(f"{COMMAND} --kubeconfig FILE", "with the kubeconfig of an administrator")
+#: No deployer applies these.
+_NOT_READ = PASSING | {"Pod", "ReplicaSet", "Node"}
+#: What a move stops on K3s, and what a rollback carries back.
+_CHANGED_ON_K3S = (*BUILT_IN, "Service", "ConfigMap", "Secret")
+#: kubectl has a shorter command for these than a patch.
+_VARIABLE = re.compile(r"[\w.]+\.containers\[(?P<container>[\w-]+)]\.env\[(?P<name>\w[\w.-]*)]")
+_AT_REST = ("planned", "committed", "reclaimed", "forgotten")
+_ATTEMPTS = 3  # a controller can write the status of an object between our read and our patch
+
+
+def _objects_of(apps: Iterable[Subject], journal: ReadOnlyJournal) -> set[str]:
+    """As their moves have recorded them."""
+    names: set[str] = set()
+    for app in apps:
+        recorded = [move.found for move in journal.transitions(app.id) if move.found]
+        if isinstance(inventory := kinds.by_name("app").restore(recorded[-1] if recorded else {}), AppInventory):
+            names |= objects_of(inventory) | {f"Secret/{name}" for name in inventory.secrets}
+    return names
+
+
+def _moving_apps(journal: ReadOnlyJournal) -> list[Subject]:
+    return [app for app in journal.subjects() if app.kind == "app" and (app.state not in _AT_REST or journal.open_transition(app.id))]
+
+
+def still_moving(journal: ReadOnlyJournal) -> set[str]:
+    """The objects on Talos that a move may still change."""
+    return _objects_of(_moving_apps(journal), journal)
+
+
+def back_on_k3s(journal: ReadOnlyJournal) -> set[str]:
+    """The objects on K3s that a rollback has changed, and that no move uses now."""
+    apps = [app for app in journal.subjects() if app.kind == "app"]
+    on_k3s = [app for app in apps if app.state in ("planned", "prepared") and not journal.open_transition(app.id)]
+    returned = [app for app in on_k3s if any(move.direction == "back" for move in journal.transitions(app.id))]
+    in_use = _objects_of((app for app in apps if app not in on_k3s), journal) if returned else set()
+    return {name for name in _objects_of(returned, journal) - in_use if ObjectKey.parse(name).kind in _CHANGED_ON_K3S}
+
+
+def unrepaired_workloads(kube: Kube, journal: ReadOnlyJournal) -> list[str]:
+    """The names of the workloads on Talos that show the need for a repair."""
+    found = (ManagedObject(kind, manifest) for kind in BUILT_IN for manifest in kube.list(kind)[0])
+    copies = [ObjectKey.of(one.manifest) for one in found if one.is_whole_copy and not one.follows_its_release and not _is_ours(one.manifest)]
+    moving = still_moving(journal) if copies else ()
+    return [key.name for key in copies if str(key) not in moving]
+
+
+def _is_ours(manifest: Manifest) -> bool:
+    """Whether it is a temporary object of `migrate`, or that of a controller."""
+    metadata = manifest["metadata"]
+    is_marked = metadata["name"].startswith(("pm-", MANAGER)) or any(label.startswith(MANAGER) for label in metadata.get("labels") or ())
+    return is_marked or bool(metadata.get("ownerReferences") or value_at(manifest, STAND_IN_FIELD))
+
+
+@dataclass
+class Repairs:
+    """Reads both clusters, and then repairs what it has found."""
+
+    connections: Connections
+    journal: ReadOnlyJournal
+    findings: Findings = field(default_factory=Findings)
+    _kubes: dict[str, Kube] = field(default_factory=dict)
+
+    @classmethod
+    def read(cls, folder: Path, state: Path, options: Options) -> Repairs:
+        connections = environment(replace(options, prompt=None), load_plan(folder))
+        seal.refuse_untrusted(state, connections.name)
+        journal = ReadOnlyJournal(state)
+        repairs = cls(connections.with_journal(journal, options), journal)
+        repairs.read_talos()
+        repairs.read_k3s()
+        return repairs
+
+    def read_talos(self) -> None:
+        kube = self._connect("target")
+        moving = still_moving(self.journal)
+        listing = list_everything(kube, without=_NOT_READ, keep=_if_managed)
+        if "forbidden" in listing.unread.values():
+            raise Refused("the repair may not list all objects of Talos", hint=_AS_ADMINISTRATOR)
+        self.findings.notes += [f"{kind} was not read on Talos: {why}." for kind, why in listing.unread.items()]
+        if apps := [app.name for app in _moving_apps(self.journal)]:
+            self.findings.notes.append(f"The objects of {listed(apps)} on Talos are left out until the commit.")
+        for kind, manifests in sorted(listing.objects.items()):
+            for manifest in filter(None, manifests):
+                key = ObjectKey(kind, manifest["metadata"].get("namespace", ""), manifest["metadata"]["name"])
+                if str(key) not in moving:
+                    self._examine(Place("target", key), manifest)
+
+    def read_k3s(self) -> None:
+        """Only an app that was rolled back still runs there."""
+        names = () if self.connections.k3s_may_be_gone() else back_on_k3s(self.journal)
+        try:
+            for key in sorted(map(ObjectKey.parse, names)):
+                if manifest := self._connect("source").raw(*key):
+                    self._examine(Place("source", key), manifest)
+        except (Unreachable, NoKubeconfig) as error:
+            self.findings.notes.append(f"The apps that were rolled back to K3s were not read: {error.what}.")
+
+    def _connect(self, side: str) -> Kube:
+        if side not in self._kubes:
+            kube, pin = self.connections.kube(side), self.journal.pins().get(side)
+            if pin is not None and kube.identity() != (pin.uid, pin.ca_sha256):
+                raise WrongCluster(f"the {side} is not the pinned cluster", why=f"pinned is {pin.context}, {pin.server}", hint="migrate pin")
+            self._kubes[side] = kube
+        return self._kubes[side]
+
+    def _examine(self, place: Place, manifest: Manifest) -> None:
+        found = ManagedObject(place.key.kind, manifest)
+        if found.is_whole_copy and not (found.has_deployer or found.follows_its_release or _is_ours(manifest)):
+            self.findings.not_applied.append(place)
+        repair = self._repair_of(place, manifest)
+        if repair.managers is not None:
+            self.findings.to_repair.append(place)
+        self.findings.settings += self._settings(place, repair)
+
+    def _repair_of(self, place: Place, manifest: Manifest) -> Repair:
+        return ManagedObject(place.key.kind, manifest).repair(lambda patch: self._patched(place, patch, {"dryRun": "All"}))
+
+    def _settings(self, place: Place, repair: Repair) -> Iterator[Setting]:
+        kube, key = self._kubes[place.side], place.key
+        target = f"{kube.kind(key.kind).argument}/{key.name}"
+        for leftover in repair.leftovers:
+            words: tuple[str, ...]
+            if key.kind in BUILT_IN and (variable := _VARIABLE.fullmatch(leftover.name)):
+                words = ("set", "env", target, "-c", variable["container"], f"{variable['name']}-")
+            else:
+                words = ("patch", target, "--type=json", "-p", json.dumps(leftover.deletion, separators=(",", ":")))
+            yield Setting(place, leftover.name, KUBECTL.words_for(kube, key.namespace, *words) if leftover.deletion else [])
+
+    def _patched(self, place: Place, patch: Any, query: Mapping[str, str] | None = None) -> Manifest | None:
+        """None if the API server refuses the patch. Its reason is not shown, because it can quote the values of a Secret."""
+        kube, key = self._kubes[place.side], place.key
+        try:
+            reply = kube.read_request("PATCH", kube.kind(key.kind).path(key.namespace, key.name), str(key), query=query, body=patch)
+        except Unreachable as error:
+            if not error.status:
+                raise
+            if error.status == HTTPStatus.FORBIDDEN and not kube.can_i(verb="patch", kind=key.kind, namespace=key.namespace)["allowed"]:
+                raise Refused(f"the repair may not patch {key} on {CLUSTERS[place.side]}", hint=_AS_ADMINISTRATOR) from None
+            return None
+        result: Manifest = reply.json
+        return result if reply.ok else None
+
+    def apply(self) -> None:
+        for place in self.findings.to_repair:
+            try:
+                has_worked = any(self._try_to_repair(place) for _ in range(_ATTEMPTS))
+            except MigrateError as error:
+                error.safe = f"The repair has stopped after {count(len(self.findings.repaired), 'object')}. You can repeat it."
+                raise
+            (self.findings.repaired if has_worked else self.findings.refused).append(place)
+
+    def _try_to_repair(self, place: Place) -> bool:
+        """The operator can have taken long to answer, so the object is read again."""
+        manifest = self._kubes[place.side].raw(*place.key)
+        managers = self._repair_of(place, manifest).managers if manifest else None
+        if manifest is None or managers is None:
+            return True
+        patch = {"metadata": {"resourceVersion": manifest["metadata"]["resourceVersion"], "managedFields": managers}}
+        return self._patched(place, patch) is not None
+
+
+def _if_managed(_kind: Kind, manifest: Manifest) -> Manifest:
+    """All other objects would only take memory."""
+    entries: Iterable[Manifest] = manifest["metadata"].get("managedFields") or ()
+    return manifest if any(entry.get("manager") == MANAGER for entry in entries) else {}

@@ -1,0 +1,88 @@
+"""Release 0.4.0 moves an app of each deployer. After `migrate doctor --repair` of this version, the app follows its owner as its twin does."""
+
+import re
+from contextlib import closing
+
+import pytest
+
+from tests.e2e import programs
+from tests.e2e.deployers import DEPLOYERS
+from tests.e2e.operating import PLAN_NAME, install_wheel
+from tests.e2e.owned_home import Homes, selected_deployers
+from tests.e2e.site.network import run
+
+RELEASE = "9ab15901"
+#: What the second revision lacks, by the objects that 0.4.0 copies with it.
+OF_THE_SECRET = {"login data.until-2"}
+OF_ALL_OBJECTS = {
+    *OF_THE_SECRET,
+    "settings data.until-2",
+    "APP spec.template.spec.containers[web].env[until-2]",
+    "APP metadata.annotations.home.arpa/until-2",
+}
+#: Helm got its fields back in 0.4.0. Argo CD creates all objects itself, except for Secrets.
+STILL_IN_EFFECT = {"kubectl": OF_ALL_OBJECTS, "flux": OF_ALL_OBJECTS, "helm": set(), "argocd": OF_THE_SECRET}
+
+
+@pytest.fixture(scope="module")
+def release(tmp_path_factory):
+    """The folder with its command `migrate`."""
+    folder = tmp_path_factory.mktemp("release")
+    try:
+        run("git", "-C", programs.REPOSITORY, "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", RELEASE)
+    except ChildProcessError:
+        pytest.skip(f"this checkout does not have the commit {RELEASE}")
+    run("tar", "-x", "-C", folder, "-f", folder / "source.tar")
+    return install_wheel(folder, folder / "source")
+
+
+@pytest.fixture(scope="module")
+def journey(tmp_path_factory, release, site, request):
+    with closing(Homes(tmp_path_factory, release, site, selected_deployers(request))) as homes:
+        yield homes
+
+
+@pytest.fixture(scope="module", params=DEPLOYERS, ids=lambda deployer: deployer.name)
+def deployer(request):
+    return request.param
+
+
+def repair(home, installed, deployer, cluster):
+    """Repairs with this version, and pastes the printed commands for one app. Returns the settings that they have deleted."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(home.environment, "PATH", f"{installed}:{home.environment['PATH']}")
+        assert "canary" not in home.migrate("doctor --repair -y")
+        found = home.json("doctor --repair")
+    side = "target" if cluster is home.target else "source"
+    settings = [one for one in found["stillInEffect"] if (one["cluster"], one["namespace"]) == (side, deployer.app)]
+    assert found["toRepair"] == []
+    assert [one for one in found["notApplied"] if one["namespace"] == deployer.app] == []
+    run("bash", "-e", "-c", "\n".join(one["delete"] for one in settings), env=home.environment)
+    return {f"{one['name']} {one['field']}".replace(deployer.app, "APP") for one in settings}
+
+
+def test_talos_follows_the_owner_after_the_repair(journey, installed, deployer):
+    """The owner has deployed the second revision before the repair, and deploys the third one after it."""
+    home = journey.of(deployer)
+    talos = home.target
+    home.upgrade(deployer.forcing(), talos, 2)
+    kept = [line for line in home.differences_from_twin(deployer, talos, 2) if "until-2 " in line and "is None" not in line]
+
+    deleted = repair(home, installed, deployer, talos)
+
+    assert deleted == STILL_IN_EFFECT[re.match("[a-z]+", deployer.name)[0]]
+    assert bool(kept) == bool(deleted)
+    assert home.upgrade(deployer, talos, 3) + home.differences_from_twin(deployer, talos, 3) == []
+
+
+def test_k3s_follows_the_owner_after_a_rollback_and_the_repair(journey, installed, deployer):
+    home = journey.of(deployer)
+    home.upgrade(deployer.forcing(), home.target, 2)
+    home.target.wait_for_workloads(deployer.app)
+    home.migrate(f"rollback app {deployer.app} -y --confirm {PLAN_NAME}")
+    home.upgrade(deployer.forcing(), home.source, 2)
+
+    deleted = repair(home, installed, deployer, home.source)
+
+    assert deleted == set()
+    assert home.upgrade(deployer, home.source, 3) + home.differences_from_twin(deployer, home.source, 3) == []

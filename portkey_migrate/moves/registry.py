@@ -7,6 +7,7 @@ from types import ModuleType
 
 from portkey_migrate.apps import fence, images
 from portkey_migrate.apps.after_start import check as after_start
+from portkey_migrate.apps.earlier_releases import give_to_helm
 from portkey_migrate.apps.gitops import takeover
 from portkey_migrate.apps.gitops.argocd import checks as argocd_checks
 from portkey_migrate.apps.gitops.argocd import copies as argocd_copies
@@ -18,7 +19,7 @@ from portkey_migrate.apps.gitops.flux import root as flux_root
 from portkey_migrate.apps.gitops.flux import steps as flux_steps
 from portkey_migrate.apps.local_time import check as local_time_check
 from portkey_migrate.apps.local_time import copies as local_time_copies
-from portkey_migrate.apps.objects import carrying, changes, copying, health, namespace, state, temporary
+from portkey_migrate.apps.objects import carrying, changes, copying, health, namespace, ownership, state, temporary
 from portkey_migrate.apps.platform import carried, custom_dns, identity, later_settings, sealing_keys, seed, temporary_values
 from portkey_migrate.apps.platform import installation as platform_installation
 from portkey_migrate.apps.platform.charts import check as charts_check
@@ -104,7 +105,7 @@ MODULES = (
     fence, images, carrying, state, changes, copying, namespace, temporary, argocd, argocd_checks, identity, platform_installation, seed,
     carried, volsync, admission, cron_jobs, running_app, scaling, argocd_copies, argocd_root, flux_checks, flux_root, flux_steps, takeover,
     after_start, secrets_checks, secrets_steps, health, later_settings, sealing_keys, token_reviews, temporary_values,
-    charts_check, passwords, flux_folders,
+    charts_check, passwords, flux_folders, ownership, give_to_helm,
     start_obstacles, placeholders, local_starts, newer_builds, host_paths, kernel, sysctls, local_time_check, local_time_copies, custom_dns,
     # traffic
     addresses_checks, ingress_address, addresses_steps, answers_checks, dns, calls, earlier_releases_checks, ingress_nginx, traefik, external_dns,

@@ -219,7 +219,8 @@ def test_only_the_new_values_are_sent_in_the_downtime(home):
     assert (rollback.warning(), rollback.rows(rows), home.said) == ("", rows, [])
     new_password(home.talos)
     assert rollback.warning() == ""
-    assert [row.name.partition(":")[0] for row in rollback.rows(rows)] == ["keep-setting", "stop", "carry-setting", "open"]
+    kinds = [row.name.partition(":")[0] for row in rollback.rows(rows)]
+    assert kinds == ["keep-setting", "stop", "carry-setting", "open", "return-carried-fields"]
 
 
 def test_finish_says_that_files_kept_on_talos_are_the_only_copy(home, monkeypatch):

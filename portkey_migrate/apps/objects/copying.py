@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
+from portkey_migrate.apps.earlier_releases.metadata import without_settings_of_engines
 from portkey_migrate.apps.images import changed_images, running_digests
 from portkey_migrate.apps.local_time.copies import in_local_time
 from portkey_migrate.apps.nodes.machine_data import folders_left_behind
@@ -19,7 +20,7 @@ from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ARGOCD, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import WORKLOADS
-from portkey_migrate.core.errors import Blocked, NotServed, SendRefused, Unreachable
+from portkey_migrate.core.errors import Blocked, NotServed, SendRefused
 from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import (
     CLUSTERS,
@@ -35,10 +36,10 @@ from portkey_migrate.core.model import (
     unflatten,
     value_at,
 )
-from portkey_migrate.core.model.changes import ObjectKey, annotation_path
+from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.kind_names import group_and_kind, is_kubernetes_group
 from portkey_migrate.core.model.results import CheckResult, block, ok, skip, warn
-from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
+from portkey_migrate.core.steps import Sharing, Step, inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.systems.kube import kube_of
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
@@ -94,7 +95,8 @@ class CopyObject(StepOnTalos):
             missing = {path: value for path, value in content.items() if value_at(observed.object, path) is None}
             if contains(observed.object, {path: value for path, value in content.items() if path not in missing}):
                 return missing
-        if matches(observed.object, self._stopped(context)) and (self._stopped(context) or contains(observed.object, content)):
+        has_content = contains(observed.object, without_settings_of_engines(content))
+        if matches(observed.object, self._stopped(context)) and (self._stopped(context) or has_content):
             return {}
         raise Blocked(f"{self.object_kind} {self.namespace}/{self.object} is on the target already, with other values", why="delete it there")
 
@@ -242,56 +244,3 @@ def _problem(kind: str, context: Context) -> str:
     is_copied = any(name.startswith(f"{kind}/") for name in inventory_of(context).objects)
     wanted = kube_of(context, "source").api_versions(kind)[0] if is_copied else served[0]
     return "" if wanted in served else f"the target serves {kind} only as {', '.join(served)}, and K3s has it as {wanted}"
-
-
-# ---- objects of Helm ----
-
-_MANAGERS = "metadata.managedFields"
-_GIVEN = annotation_path("portkey-migrate.io/given-to-helm")
-#: Helm sets this label on each object. If no field had a manager, the next apply would give all of them to `before-first-apply`.
-_OWN_LABEL: Mapping[str, Any] = {"f:metadata": {"f:labels": {"f:app.kubernetes.io/managed-by": {}}}}
-
-
-class GiveToHelm(StepOnTalos):
-    """Lets Helm manage the fields of an object on Talos that it manages on K3s, and `migrate` none. It changes no value of the app.
-
-    Helm refuses to change the fields of another manager (facts/kubernetes#field-managers).
-    """
-
-    kind = "give-to-helm"
-    name_format = "{kind}:target/{object_kind}/{namespace}/{object}"
-    #: A rollback deletes the object, or leaves it prepared.
-    on_rollback = OnRollback.NOTHING
-    verbs = ("get",)  # without `patch` it warns
-    sharing = Sharing.IN_TURNS
-    retry = Retry.IN_PARTS  # another app with this object can have written its own key meanwhile
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        """The server rewrites the list of managers, so an annotation shows that it was sent."""
-        if observed.object is None:
-            return None
-        is_allowed = kube_of(context, "target").can_i(verb="patch", kind=self.object_kind, namespace=self.namespace)["allowed"]
-        return {_GIVEN: context.key} if is_allowed else {}
-
-    def sent_only(self, context: Context) -> Fields:
-        copy = context.get(self.ref(context)).object or {}
-        others = [entry for entry in value_at(copy, _MANAGERS) or [] if entry.get("manager") not in ("helm", "portkey-migrate")]
-        # After an upgrade on Talos, Helm's own entry there is the newer one.
-        of_helm = _entries_of_helm(copy) or _entries_of_helm(self._on_k3s(context))
-        label = {"manager": "helm", "operation": "Apply", "apiVersion": copy.get("apiVersion"), "fieldsType": "FieldsV1", "fieldsV1": _OWN_LABEL}
-        return {_MANAGERS: [*(of_helm or [label]), *others]}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        if change.after == {}:
-            return warn(f"the first `helm upgrade` on Talos needs --force-conflicts: `migrate` may not patch {self.object_kind} {self.object}")
-        return ok("Helm manages its fields" if change.after else "it is not on Talos")
-
-    def _on_k3s(self, context: Context) -> Mapping[str, Any]:
-        try:
-            return context.get(self._original).object or {}
-        except (Unreachable, NotServed):  # the app runs on Talos, and does not depend on K3s any more
-            return {}
-
-
-def _entries_of_helm(manifest: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
-    return [entry for entry in value_at(manifest, _MANAGERS) or [] if entry.get("manager") == "helm"]

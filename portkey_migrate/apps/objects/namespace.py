@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.network.network_policies import namespace_keys
 from portkey_migrate.apps.network.route_addresses import GATEWAY, readable
+from portkey_migrate.apps.objects.metadata import carried_metadata
 from portkey_migrate.apps.storage.helper_pods import with_claims
 from portkey_migrate.apps.workloads.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.core.checks import check
@@ -26,7 +28,7 @@ from portkey_migrate.systems.kube.clients import KUBECTL
 
 # ---- steps ----
 
-#: Labels and annotations that decide which Pods may run. Others are specific to a cluster and are not copied.
+#: Labels and annotations that decide which Pods may run.
 _CARRIED = ("pod-security.kubernetes.io/", "volsync.backube/")
 _PRIVILEGED_MOVERS = annotation_path("volsync.backube/privileged-movers")
 _NOT_SELECTED = (*_CARRIED, "kubernetes.io/metadata.name", "portkey-migrate.io/")  # Talos gets them in other ways
@@ -35,7 +37,7 @@ _LONGEST = 63
 
 
 class MakeNamespace(Step):
-    """Creates the namespace on the target, with the labels for Pod security and NetworkPolicies, and the profile that the app's Pods need."""
+    """Creates the namespace on the target, with its labels and annotations, and the profile that the app's Pods need."""
 
     kind = "namespace"
     name_format = "namespace:target/{namespace}"
@@ -63,6 +65,12 @@ class MakeNamespace(Step):
                     out[f"metadata.{part}.{escape_key(key)}"] = value
         return {**out, **profile}
 
+    def first_change(self, observed: Observation, context: Context) -> Change:
+        """A namespace that Talos has from elsewhere gets only what the app needs."""
+        change = super().first_change(observed, context)
+        original = context.get(Ref("source", "Namespace", "", self.namespace)).object if change.call == "create" else None
+        return change if original is None else replace(change, sent_only=carried_metadata(original))
+
     def _needs_privileged(self, context: Context) -> bool:
         members = [member for member in (context.inventory.members if context.inventory is not None else ()) if member.namespace == self.namespace]
         specs = (pod_spec(member.kind, context.get(member.ref("source")).object) for member in members)
@@ -70,7 +78,7 @@ class MakeNamespace(Step):
 
 
 def _selected_labels(namespace: Mapping[str, Any], context: Context) -> Fields:
-    """The labels by which a policy or a Gateway of K3s admits the namespace. Others could switch on a program of Talos, such as a service mesh."""
+    """The labels by which a policy or a Gateway of K3s admits the namespace."""
     if context.inventory is not None and not context.inventory.has_relays:
         return {}  # the export of an earlier release has no policies
     labels = {key: value for key, value in (value_at(namespace, "metadata.labels") or {}).items() if not key.startswith(_NOT_SELECTED)}

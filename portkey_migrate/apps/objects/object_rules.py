@@ -6,22 +6,15 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from portkey_migrate.apps.assignment.field_managers import is_exposed_by_hand
+from portkey_migrate.apps.earlier_releases.metadata import without_settings_of_engines
 from portkey_migrate.apps.network.routes import GATEWAY_API, ROUTE_KINDS, TRAEFIK_GROUPS
+from portkey_migrate.apps.objects.metadata import carried_metadata
 from portkey_migrate.core.cluster.load_balancer_classes import CLASS, private_class
 from portkey_migrate.core.cluster.workloads import REPLICAS, WORKLOADS
 from portkey_migrate.core.model import Fields, escape_key, flatten
 
 Manifest = Mapping[str, Any]
 SUSPENDED: Fields = {"spec.suspend": True}
-#: Labels and annotations of the program that has created or changed the object on the source, or that gives it an address there.
-_OF_THE_SOURCE = (
-    *("argocd.argoproj.io/", "deployment.kubernetes.io/", "kubectl.kubernetes.io/last-applied-configuration", "kustomize.toolkit.fluxcd.io/"),
-    *("objectset.rio.cattle.io/", "portkey-migrate.io/", "kubernetes.io/service-account.uid", "endpoints.kubernetes.io/"),
-    *("metallb.io/", "metallb.universe.tf/", "io.cilium/lb-ipam", "lbipam.cilium.io/", "kube-vip.io/"),
-)
-#: With these labels, a copy would seem to belong to a HelmRelease.
-_OF_HELM_RELEASE = "helm.toolkit.fluxcd.io/"
 #: Fields of a Service that a cluster sets, or that ask for an address of its network.
 _ADDRESSES = ("clusterIP", "clusterIPs", "healthCheckNodePort", "ipFamilies", "ipFamilyPolicy", "externalIPs", "loadBalancerIP", "loadBalancerClass")
 #: What routes name, or what allows their references. They only configure an ingress controller.
@@ -114,14 +107,6 @@ def in_order(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(dict.fromkeys(names), key=lambda name: places.get(name.partition("/")[0], places["*"])))
 
 
-def carried_metadata(original: Manifest) -> dict[str, Any]:
-    """The labels and annotations that a copy gets, as field paths."""
-    parts = {part: original["metadata"].get(part) or {} for part in ("labels", "annotations")}
-    dropped = (*_OF_THE_SOURCE, _OF_HELM_RELEASE) if is_exposed_by_hand(original) else _OF_THE_SOURCE
-    kept = {part: {key: value for key, value in entries.items() if not key.startswith(dropped)} for part, entries in parts.items()}
-    return flatten({part: entries for part, entries in kept.items() if entries}, "metadata")
-
-
 def cleaned(kind: str, original: Manifest) -> dict[str, Any]:
     """The field paths and values of a copy, without what the source cluster has added."""
     content = {key: value for key, value in original.items() if key not in ("apiVersion", "kind", "metadata", "status")}
@@ -137,10 +122,10 @@ def comparable(kind: str, content: Fields) -> dict[str, Any]:
     # The digests in the journals of earlier releases lack the class of a Service. `addresses-can-move` compares it.
     ignored = (REPLICAS, CLASS, *rule_of(kind).stopped, f"spec.template.metadata.annotations.{escape_key('kubectl.kubernetes.io/restartedAt')}")
     has_notes = kind != "Ingress"
-    kept = {path: value for path, value in content.items() if path not in ignored and value not in (None, {}, [])}
+    kept = {path: value for path, value in without_settings_of_engines(content).items() if path not in ignored and value not in (None, {}, [])}
     return {path: value for path, value in kept.items() if not (has_notes and path.startswith("metadata.annotations."))}
 
 
 def is_untouched_account(account: Manifest) -> bool:
     """Whether a ServiceAccount is the `default` that each namespace gets, and nobody has added anything to it."""
-    return account["metadata"]["name"] == "default" and not cleaned("ServiceAccount", account)
+    return account["metadata"]["name"] == "default" and not without_settings_of_engines(cleaned("ServiceAccount", account))

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from portkey_migrate.apps.assignment.field_managers import managers_of
 from portkey_migrate.apps.assignment.objects import ObjectIndex, annotations_of, labels_of
-from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject, GiveToHelm, replacing
+from portkey_migrate.apps.objects.copying import DEFINITION, CopyObject, replacing
 from portkey_migrate.apps.objects.namespace import MakeNamespace
 from portkey_migrate.apps.objects.node_ports import require_free_node_ports
 from portkey_migrate.apps.objects.object_rules import rule_of
+from portkey_migrate.apps.objects.ownership import NOBODY, RETURNED, ReturnFields
 from portkey_migrate.apps.objects.recorded_copies import Drift, drift_of, was_copied, with_record
 from portkey_migrate.apps.platform.custom_dns import CUSTOM_DNS, AddCustomDns, RestartCoreDns
 from portkey_migrate.apps.platform.sealing_keys import ReadSealingKeys
@@ -24,7 +26,7 @@ from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, ok
 from portkey_migrate.core.model.tasks import COPY_SETTINGS, CopiedObjects
 from portkey_migrate.core.recipes import Method, nothing_to_undo
-from portkey_migrate.core.steps import Sharing, Step
+from portkey_migrate.core.steps import Step
 
 #: Secrets that belong to one cluster.
 _NOT_COPIED = (ACCOUNT_TOKEN, "helm.sh/release.v1", "bootstrap.kubernetes.io/token")
@@ -100,18 +102,17 @@ class SeedObject(CopyObject):
         return with_record(super().verify(change, context), self.key, context)
 
 
-class GiveDefinitionToHelm(GiveToHelm):
-    """Lets the chart that has a definition change the copy of it."""
+class ReturnGatewayDefinition(ReturnFields):
+    """Leaves a CRD of the Gateway API with `migrate` if Helm has it on K3s. Otherwise any chart could replace it with an older one."""
 
-    kind = "give-definition-to-helm"
-    sharing = Sharing.NONE
+    kind = "return-gateway-definition"
 
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        copy = context.changes.get(SeedObject(self.object_kind, self.namespace, self.object).name)
-        return super().desired(observed, context) if observed.object is None or (copy is not None and copy.call == "create") else {}
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        is_of_helm = "helm" in managers_of(context.get(self._on("source", context)).object or {"metadata": {}})
+        return RETURNED if is_of_helm else super().observe(ref, context, attempted=attempted)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
-        return ok("Helm can change it")
+        return ok("no chart can replace it") if change.after else super().verify(change, context)
 
 
 class SeedConfigMap(Step):
@@ -242,7 +243,20 @@ def seed_items(task: Task, copies: CopiedObjects | None) -> Recipe:
     keys = [ObjectKey.parse(name) for name in copies.objects]
     steps = (SeedSecret(namespace, name) if kind == "Secret" else SeedConfigMap(namespace, name) for kind, namespace, name in keys)
     restart = [ReadSealingKeys()] if task.method == GITOPS_KEYS else []
-    return {"done": [*map(MakeNamespace, sorted({key.namespace for key in keys})), *steps, *restart]}
+    return {"done": [*map(MakeNamespace, sorted({key.namespace for key in keys})), *steps, *_return_fields(keys), *restart]}
+
+
+def _return_fields(keys: Sequence[ObjectKey]) -> list[ReturnFields]:
+    namespaces = (ObjectKey("Namespace", "", namespace) for namespace in sorted({key.namespace for key in keys} - {""}))
+    return [*map(_return_step, (*namespaces, *keys))]
+
+
+def _return_step(key: ObjectKey) -> ReturnFields:
+    if key.kind != DEFINITION:
+        return ReturnFields("target", *key)
+    if "gateway.networking." in key.name:
+        return ReturnGatewayDefinition("target", *key)
+    return ReturnFields("target", *key, NOBODY)  # a chart of the plan can have a CRD that another program has applied on K3s
 
 
 _WORDS = {
@@ -269,10 +283,8 @@ def _copy_settings(task: Task, inventory: None) -> Recipe:
     namespaces = sorted({key.namespace for key in keys} - {""})
     with_generators = {key.namespace for key in keys if key.kind == EXTERNAL_SECRET}
     kept = (KeepValues(key.namespace, key.name) for key in keys if key.kind == "Secret" and key.namespace in with_generators)
-    # A chart must not replace those of the Gateway API with its older ones.
-    for_helm = (GiveDefinitionToHelm(*key) for key in keys if key.kind == DEFINITION and "gateway.networking." not in key.name)
     dns = [AddCustomDns(), RestartCoreDns()] if CUSTOM_DNS in keys else []
-    return {"done": [*map(MakeNamespace, namespaces), *copies, *for_helm, *kept, *dns]}
+    return {"done": [*map(MakeNamespace, namespaces), *copies, *kept, *_return_fields(keys), *dns]}
 
 
 _WORDS_OF_SETTINGS = {**_WORDS, "moves": "copies the objects in `copies`"}

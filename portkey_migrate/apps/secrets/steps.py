@@ -14,10 +14,11 @@ from portkey_migrate.apps.secrets.writers import Manifest, Values
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN, MADE_BY_FIELD, MARK_FIELD, identifying_fields
 from portkey_migrate.core.errors import Blocked
-from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key, split_path
+from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, escape_key
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
 
 class _OfSecret(Step):
@@ -39,7 +40,7 @@ class _OfSecret(Step):
 
 
 class CopySecret(_OfSecret):
-    """Copies one Secret to the target, with the labels and annotations by which its controller there takes it over."""
+    """Copies one Secret to the target, with its labels and annotations, by which its controller there takes it over."""
 
     kind = "secret"
     name_format = "secret:target/{namespace}/{secret}"
@@ -69,7 +70,7 @@ class CopySecret(_OfSecret):
         change = super().first_change(observed, context)
         if change.call != "patch" or change.is_noop:
             return change
-        annotations = [split_path(path)[-1] for path in change.sent_only if path.startswith("metadata.annotations.cert-manager")]
+        annotations = [name for name in change.sent_only.get(COPY_ANNOTATIONS, ()) if name.startswith("cert-manager")]
         return replace(change, sent_only=replacing(self.key, "source", context, annotations))
 
     def sent_only(self, context: Context) -> Fields:

@@ -7,11 +7,12 @@ from collections.abc import Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, NamedTuple, Protocol
 
-from portkey_migrate.apps.objects.object_rules import carried_metadata
+from portkey_migrate.apps.objects.metadata import REFLECTS, Until, carried_metadata
 from portkey_migrate.core.cluster.names import ACCOUNT_TOKEN
 from portkey_migrate.core.errors import NotServed
-from portkey_migrate.core.model import Fields, escape_key, value_at
+from portkey_migrate.core.model import Fields, split_path, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
+from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from portkey_migrate.systems.kube.secret import IS_AUTHORITY
 
 Manifest = Mapping[str, Any]
@@ -21,10 +22,6 @@ MANAGED = "sealedsecrets.bitnami.com/managed"
 #: External Secrets writes a Secret again if its values do not have this hash.
 DATA_HASH = "reconcile.external-secrets.io/data-hash"
 CERTIFICATE_NAME = "cert-manager.io/certificate-name"
-_REFLECTS = ("reflector.v1.k8s.emberstack.com/reflects", "replicator.v1.mittwald.de/replicate-from")
-_OF_MIRRORS = tuple(f"{name.partition('/')[0]}/" for name in _REFLECTS)
-#: The annotations that a copy gets. Other tools keep the values, or a hash of them, in theirs.
-_CARRIED = ("meta.helm.sh/", "helm.sh/", "kubernetes.io/", "cert-manager.io/", "sealedsecrets.bitnami.com/", "reloader.stakater.com/", *_OF_MIRRORS)
 _CREDENTIALS = (ACCOUNT_TOKEN, "kubernetes.io/tls", "kubernetes.io/dockerconfigjson")
 #: An app whose value is generated again within so many hours cannot depend on it.
 _HOURS_OF_A_ROTATION = 7 * 24
@@ -47,7 +44,7 @@ class Writer(NamedTuple):
 
 BY_HAND = Writer("")
 KUBERNETES = Writer("Kubernetes", ("kubernetes.io/service-account.name",))
-MIRROR = Writer("a mirror", _REFLECTS)
+MIRROR = Writer("a mirror", REFLECTS)
 CERT_MANAGER = Writer("cert-manager", (CERTIFICATE_NAME, "cert-manager.io/issuer-name"), "Certificate")
 SEALED_SECRETS = Writer("Sealed Secrets", (MANAGED,), "SealedSecret", takes_over=MANAGED)
 EXTERNAL_SECRETS = Writer("External Secrets", ("reconcile.external-secrets.io/",), EXTERNAL_SECRET)
@@ -89,17 +86,21 @@ def is_credential(secret: Manifest) -> bool:
 
 
 def metadata_of_a_copy(secret: Manifest, *, has_original: bool = True) -> Fields:
-    """`has_original`: Talos has what a mirror reflects. Otherwise Reflector would delete the copy (facts/certificates-and-secrets#mirrors)."""
-    prefixes = (prefix for prefix in _CARRIED if has_original or prefix not in _OF_MIRRORS)
-    known = ("metadata.labels.", *(f"metadata.annotations.{escape_key(prefix)}" for prefix in prefixes))
-    carried = {path: value for path, value in carried_metadata(secret).items() if path.startswith(known)}
-    return {**carried, annotation_path(name): "true"} if (name := writer_of(secret).takes_over) else carried
+    """Some tools keep values in annotations, so the journal gets only their names.
+
+    `has_original`: Talos has what a mirror reflects. Otherwise Reflector would delete the copy (facts/certificates-and-secrets#mirrors).
+    """
+    carried = carried_metadata(secret, *([Until.ORIGINAL_ARRIVES] if has_original else []))
+    fields = {path: value for path, value in carried.items() if path.startswith("metadata.labels.")}
+    if annotations := [split_path(path)[-1] for path in carried if path not in fields]:
+        fields[COPY_ANNOTATIONS] = annotations
+    return {**fields, annotation_path(name): "true"} if (name := writer_of(secret).takes_over) else fields
 
 
 def original_of(mirror: Manifest) -> ObjectKey | None:
     """The Secret whose values a mirror gets."""
     annotations = mirror["metadata"].get("annotations") or {}
-    namespace, _, name = next((annotations[key] for key in _REFLECTS if key in annotations), "").strip().rpartition("/")
+    namespace, _, name = next((annotations[key] for key in REFLECTS if key in annotations), "").strip().rpartition("/")
     return ObjectKey("Secret", namespace or mirror["metadata"]["namespace"], name) if name else None
 
 

@@ -19,6 +19,7 @@ WITHOUT_HELPER_PODS: Fields = {"spec.scopeSelector": {"matchExpressions": [{"sco
 
 MADE_BY = "portkey-migrate.io/made-by"  # annotation on every object that a move creates; the value is the key of the transition
 MARK = "portkey-migrate.io/mark"  # annotation that changes an object's version, so that a delayed duplicate of a request fails
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"  # `kubectl apply` keeps the whole manifest in it, with the values of a Secret
 COPY_LABEL = "portkey-migrate.io/copy"  # of the Pods that copy a volume, and of placeholders, which also name claims of the app
 
 OWN_NAMESPACE = "kube-system"  # of the Lease and the copy of the journal: each cluster has it, and no rollback deletes it

@@ -21,7 +21,7 @@ from portkey_migrate.core.ports import System
 _CLUSTERS = ("source", "target")
 #: The name under which a context remembers all objects of a side (`apps/assignment/objects.py`).
 OBJECTS_OF = "objects of the {}"
-_NOT_LISTED = ("Operation", "Drain", "Relay", "Template", "ClaimUsers", "VolumePlace")  # parts of other objects
+_NOT_LISTED = ("Operation", "Drain", "Relay", "Template", "ClaimUsers", "VolumePlace", "Ownership")  # parts of other objects
 _TOO_LARGE_TO_LIST = ("CustomResourceDefinition",)  # the schemas of an operator have megabytes
 
 

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.nodes.node_liveness import claims_of, nodes_of
+from portkey_migrate.apps.objects.metadata import carried_metadata
 from portkey_migrate.apps.platform.provided import task_for_class
 from portkey_migrate.core.checks import WITH_DATA, check
 from portkey_migrate.core.cluster.context import Context, is_ready
@@ -103,6 +104,9 @@ class MakeVolume(ReservedVolume):
         own = _on_disk(volume.disk, volume.path_on_disk, spec) if volume.disk else _annotations(original, *_PROVISIONED)
         return {**flatten(spec, "spec"), **own, **self.reserved_for(volume, context)}
 
+    def sent_only(self, context: Context) -> Fields:
+        return _metadata_on_k3s(self.ref(context), context)
+
 
 class MakeClaim(Step):
     """Creates the same claim as on the source, with the name of its volume.
@@ -130,8 +134,10 @@ class MakeClaim(Step):
         original = context.get(Ref("source", "PersistentVolumeClaim", volume.namespace, volume.claim)).object
         if original is None:
             raise Blocked(f"claim {volume.namespace}/{volume.claim} is not on the source", check="claim-is-bound")
-        protection = _annotations(original, "argocd.argoproj.io/sync-options")  # these can keep Argo CD from pruning it
-        return {**flatten(original["spec"], "spec"), "spec.volumeName": volume.volume, **protection, MADE_BY_FIELD: context.key}
+        return {**flatten(original["spec"], "spec"), "spec.volumeName": volume.volume, MADE_BY_FIELD: context.key}
+
+    def sent_only(self, context: Context) -> Fields:
+        return _metadata_on_k3s(self.ref(context), context)
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         observed, watch = context.get(change.ref), replace(change.ref, name="")
@@ -186,6 +192,11 @@ def _on_disk(disk: DataDisk, folder: str, spec: Mapping[str, Any]) -> Fields:
     path, on_node = f"{mount_point(disk.uuid)}/{folder}", {"key": "kubernetes.io/hostname", "operator": "In", "values": [disk.target_node]}
     source = {"spec.local.path": path} if "local" in spec else {"spec.hostPath.path": path, "spec.hostPath.type": "Directory"}
     return {**source, "spec.nodeAffinity.required.nodeSelectorTerms": [{"matchExpressions": [on_node]}]}
+
+
+def _metadata_on_k3s(copy: Ref, context: Context) -> Fields:
+    original = context.get(replace(copy, system="source")).object
+    return {} if original is None else carried_metadata(original)
 
 
 def _annotations(original: Mapping[str, Any], *prefixes: str) -> Fields:

@@ -195,25 +195,28 @@ def with_allowed_changes(kind: Kind, old: Object, new: Object, subresource: str)
 
 # ---- field managers ----
 # `metadata.managedFields`: which client has set which field.
-# Only clusters with Flux record them, because nothing else reads them.
+# Only clusters with Flux record them for every object. Others do so for an object that was given some.
 
 #: Fields of the metadata that belong to clients.
 _METADATA = ("annotations", "finalizers", "labels", "ownerReferences")
 
 
 def with_managers(store: Store, cluster: str, request: Request, subresource: str, old: Object, new: Object) -> Object:
-    """The new object with the manager of each changed field. A client cannot change this list."""
-    entries = old["metadata"].get("managedFields", [])
-    if store.serves(cluster, "Kustomization") and (changed := _differences(_owned_by_clients(old), _owned_by_clients(new))):
+    """The new object with the manager of each changed field. A request can replace the list first, and `[{}]` empties it."""
+    sent = None if subresource else new["metadata"].get("managedFields")
+    entries = [entry for entry in sent or old["metadata"].get("managedFields", []) if entry]
+    if (entries or store.serves(cluster, "Kustomization")) and (changed := _differences(_owned_by_clients(old), _owned_by_clients(new))):
         manager = request.query.get("fieldManager") or request.headers.get("user-agent", "unknown").partition("/")[0]
         own = {"manager": manager, "operation": "Update", **({"subresource": subresource} if subresource else {})}
         kept = [{**entry, "fieldsV1": fields} for entry in entries if (fields := _without(entry["fieldsV1"], changed))]
         previous = next((one for one in kept if all(one.get(key) == own.get(key) for key in ("manager", "operation", "subresource"))), None)
+        changed = _present(changed, new)
         if previous is not None:
             kept.remove(previous)
             changed = merge_patch(previous["fieldsV1"], changed)
         time = timestamp(store.clock.now)
-        entries = [*kept, {**own, "apiVersion": old["apiVersion"], "time": time, "fieldsType": "FieldsV1", "fieldsV1": changed}]
+        entry = {**own, "apiVersion": old["apiVersion"], "time": time, "fieldsType": "FieldsV1", "fieldsV1": changed}
+        entries = [*kept, entry] if changed else kept
     return dict(merge_patch(new, {"metadata": {"managedFields": entries or None}}))
 
 
@@ -240,6 +243,18 @@ def _differences(old: Any, new: Any) -> Object | None:
         return {f"f:{key}": _differences({}, value) or {} for key, value in new.items()} if isinstance(new, dict) else {}
     found = {key: _differences(old.get(key), new.get(key)) for key in {*old, *new}}
     return {f"f:{key}": found[key] for key in sorted(found) if found[key] is not None}
+
+
+def _present(fields: Object, obj: Object) -> Object:
+    """Nobody manages a field that was removed."""
+    out = {}
+    for name, inner in fields.items():
+        value = obj.get(name.removeprefix("f:"))
+        if value is not None and not inner:
+            out[name] = inner
+        elif value is not None and (rest := _present(inner, value)):
+            out[name] = rest
+    return out
 
 
 def _without(fields: Object, taken: Object) -> Object:

@@ -29,6 +29,7 @@ from portkey_migrate.core.steps import Step, inventory_of
 from portkey_migrate.data import writers
 from portkey_migrate.data.volumes import checks as volumes_checks
 from portkey_migrate.machines.proxmox.checks import missing_privileges, paths_of, privileges_for
+from portkey_migrate.moves.recipes import ownership
 from portkey_migrate.moves.trial.isolation import POLICIES_OF_A_CLUSTER
 from portkey_migrate.systems.ceph import ceph_of
 from portkey_migrate.systems.kube import kube_of, template
@@ -108,10 +109,6 @@ def optional_permissions(context: Context) -> list[Permission]:
     logs = [Permission("get", side, "Pod", namespace, "log", "messages about Pods do not include the end of their log") for side, namespace in places]
     operated = [Permission("list", "source", kind, without_it="apps that an operator runs are not found") for kind in OPERATED]
     drivers = Permission("get", "target", "CSIDriver", without_it="a volume whose driver has no StorageClass on Talos is refused")
-    of_helm = [
-        Permission("patch", "target", kind, namespace, without_it="the first `helm upgrade` on Talos needs --force-conflicts")
-        for kind, namespace, _ in (name.split("/", 2) for name in inventory_of(context).helm_objects)
-    ]
     copied = (*inventory_of(context).objects, *inventory_of(context).gitops_needs)
     roles = ("ClusterRole", "Role") if any("RoleBinding/" in name for name in copied) else ()
     refused = "Talos refuses the copy of a role or binding that grants more than this role has"
@@ -123,11 +120,19 @@ def optional_permissions(context: Context) -> list[Permission]:
         *logs,
         drivers,
         *operated,
-        *of_helm,
+        *_for_ownership(context),
         *grants,
         *(FOR_REFRESH if inventory_of(context).strategy == ROLLING else ()),
         *_for_trial(context),
     ]
+
+
+def _for_ownership(context: Context) -> Iterator[Permission]:
+    inventory, lack = inventory_of(context), "`migrate` stays the manager of fields that it has copied or changed"
+    on_k3s = (*ownership.return_on_k3s(inventory), *ownership.return_deployers_on_k3s(inventory))
+    for step in (*on_k3s, *ownership.return_on_talos(inventory, at_commit=True)):
+        yield from (Permission(verb, step.side, step.object_kind, step.namespace, without_it=lack) for verb in step.verbs)
+        yield Permission("get", "source", step.object_kind, step.namespace, without_it=lack)
 
 
 def _for_trial(context: Context) -> list[Permission]:

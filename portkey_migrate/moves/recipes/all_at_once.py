@@ -27,13 +27,14 @@ from portkey_migrate.machines.proxmox.devices import MapUsbDevice
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced, fenced_for_calls
 from portkey_migrate.moves.evening.dry_runs import MakeBaselineNamespace
 from portkey_migrate.moves.evening.pulls import ask_registries, try_pulls
-from portkey_migrate.moves.recipes import arrival
+from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.moves.recipes.stop_and_start import (
     OUTAGE_STATES,
     SOURCE_HAS_ENDED,
     back_up,
     by_hand,
     count_and_dump,
+    give_to_deployer,
     keeps_claims,
     snapshot_of_files,
     start_source,
@@ -132,6 +133,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.export(inventory, "first"),
         ],
         "quiesced": [
+            *ownership.record_managers(inventory),
             *source.gitops.pause(inventory),
             *source.gitops.check_paused(),
             *map(Check, keeps_claims(inventory)),
@@ -170,13 +172,14 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         ],
         "routed": [*ask_name_server(inventory), Check("app-answers-on-new-address" if inventory.is_public else "app-runs-on-target")],
         "protected": [
-            *arrival.give_to_helm(inventory),
-            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+            *(target.gitops.create_backup(inventory) if inventory.backups else []),
+            *ownership.return_on_talos(inventory),
+            *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
         ],
         "committed": [
             *volumes.protect_copies(inventory),  # again, because an earlier release can have restored them
-            *([] if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *target.gitops.resume(inventory)])),
+            *(ownership.return_on_talos(inventory) if inventory.installed else give_to_deployer(inventory)),
             *(RemoveTemporary(*place) for place in objects_of_fence(inventory)),
             *(RemoveTemporary("NetworkPolicy", step.namespace, EXPORT_POLICY) for step in admit_exports("target", inventory)),
             *(RemoveTemporary("ResourceQuota", namespace, FENCE) for namespace in fenced_for_calls(inventory)),
@@ -205,7 +208,9 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             Check("source-answers-publicly" if inventory.is_public else "app-runs-on-source"),
             *arrival.restore_own_images("source", inventory),
             *undo(try_dumps(inventory)),
+            *ownership.return_on_k3s(inventory),
             *undo(source.gitops.pause(inventory)),
+            *ownership.return_deployers_on_k3s(inventory),
             *volumes.end_exports(inventory, "last"),
         ],
         "planned": [

@@ -1,4 +1,4 @@
-"""The items with which an app arrives as it ran: with its images, its scheduled runs, and its Helm release."""
+"""The items with which an app arrives as it ran: with its images and its scheduled runs."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate.apps.images import PinImages, PinImagesAgain, RestoreStrategy, UnpinImages
-from portkey_migrate.apps.objects.copying import GiveToHelm, pins_images
+from portkey_migrate.apps.objects.copying import pins_images
 from portkey_migrate.apps.platform import platforms
 from portkey_migrate.apps.workloads.admission import starting_members
 from portkey_migrate.apps.workloads.cron_jobs import CarryLastRun
@@ -130,11 +130,6 @@ def split_off_cron_jobs(inventory: AppInventory) -> tuple[AppInventory, AppInven
     """The app without its CronJobs, and with only them."""
     cron_jobs = [member for member in inventory.members if member.kind == "CronJob"]
     return _only(inventory, [member for member in inventory.members if member not in cron_jobs]), _only(inventory, cron_jobs)
-
-
-def give_to_helm(inventory: AppInventory) -> list[Item]:
-    """After the last change that the move makes to these objects."""
-    return [GiveToHelm(*name.split("/", 2)) for name in inventory.helm_objects]
 
 
 def _only(inventory: AppInventory, members: Sequence[Member]) -> AppInventory:

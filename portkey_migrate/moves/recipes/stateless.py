@@ -12,7 +12,7 @@ from portkey_migrate.core.items import Check, Confirm, Recipe, undo
 from portkey_migrate.core.model import App, AppInventory
 from portkey_migrate.core.recipes import APP_NEXT, Guarantee, Method
 from portkey_migrate.moves.earlier_releases.namespace_fence import always_fenced
-from portkey_migrate.moves.recipes import arrival
+from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.moves.recipes.stop_and_start import pause_target_again, prepare, remove
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
@@ -31,6 +31,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
         "prepared": prepare(app, inventory, stops=False),
         "started": [
             Check("both-sides-are-recorded"),
+            *ownership.record_managers(inventory),
             *open_fence("target", always_fenced(inventory)),
             *traffic.make_room("target"),
             *scale("target", serving, up=True),
@@ -57,10 +58,16 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *arrival.carry_last_runs("target", inventory),
             *scale("target", cron_jobs, up=True),
             *callers.after_move(inventory),
-            *arrival.give_to_helm(inventory),
+            *ownership.return_on_talos(inventory),
             *arrival.say_where_names_lead(inventory),
         ],
-        "committed": [*release_fence(inventory), *target.gitops.resume(inventory), *callers.commit(inventory)],
+        "committed": [
+            *release_fence(inventory),
+            *ownership.return_on_talos(inventory, at_commit=True),
+            *target.gitops.resume(inventory),
+            *ownership.return_deployers_on_talos(inventory),
+            *callers.commit(inventory),
+        ],
     }
 
 
@@ -86,7 +93,9 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *traffic.around_stop("target", undo(scale("target", inventory, up=True))),
             *arrival.carry_last_runs("source", inventory),
             *undo(scale("source", cron_jobs, up=False)),
+            *ownership.return_on_k3s(inventory),
             *undo(source.gitops.pause(inventory)),
+            *ownership.return_deployers_on_k3s(inventory),
             *arrival.say_where_names_lead(inventory),
         ],
         "planned": remove(app, inventory, stops=False),

@@ -23,7 +23,7 @@ from portkey_migrate.data.cloudnative_pg import replication
 from portkey_migrate.data.databases.dumps import DumpDatabase, TryDump
 from portkey_migrate.data.volumes.retention import ReleaseCopy, RetainCopy
 from portkey_migrate.machines.proxmox.devices import MapUsbDevice
-from portkey_migrate.moves.recipes import arrival
+from portkey_migrate.moves.recipes import arrival, ownership
 from portkey_migrate.traffic import callers
 from portkey_migrate.traffic.addresses import steps as addresses
 from portkey_migrate.traffic.name_servers import ask_name_server
@@ -103,6 +103,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
     return {
         "prepared": prepare(app, inventory, stops=True),
         "quiesced": [
+            *ownership.record_managers(inventory),
             *source.gitops.pause(inventory),
             *([] if inventory.installed else target.gitops.pause(inventory)),
             *platforms.check_paused(source, target),
@@ -160,10 +161,11 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.dismiss_copies(inventory),
             *callers.after_move(inventory),
             *arrival.restore_own_images("target", inventory),
-            *arrival.give_to_helm(inventory),
             *traffic.after_downtime("target"),
             *volumes.end_copies(inventory, "last"),
-            *([*target.gitops.create_backup(inventory), Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
+            *(target.gitops.create_backup(inventory) if inventory.backups else []),
+            *ownership.return_on_talos(inventory),
+            *([Check("target-backup-is-real", 1800.0)] if inventory.backups else []),
             *arrival.say_where_names_lead(inventory),
         ],
         "committed": [
@@ -171,7 +173,7 @@ def forward(app: App, inventory: AppInventory) -> Recipe:
             *volumes.protect_copies(inventory),
             *volumes.of_replicas(RetainCopy, inventory),
             *release_fence(inventory),
-            *_resume(inventory),
+            *give_to_deployer(inventory),
             *volumes.check_one_writer(inventory, "target"),
             *callers.commit(inventory),
         ],
@@ -212,8 +214,10 @@ def back(app: App, inventory: AppInventory) -> Recipe:
             *(undo(target.gitops.create_backup(inventory)) if inventory.backups else []),
             *undo(try_dumps(inventory)),
             *undo(_backups(inventory)),
+            *ownership.return_on_k3s(inventory),
             # Sync stays paused on the target, where the app remains prepared for the next move.
             *undo(source.gitops.pause(inventory)),
+            *ownership.return_deployers_on_k3s(inventory),
             *traffic.after_downtime("source"),
             *volumes.end_copies(inventory, "again", "last"),  # last, because it needs Talos
             *volumes.end_copies(inventory, "last", sender="target"),
@@ -293,10 +297,13 @@ def remove(app: App, inventory: AppInventory, *, stops: bool) -> list[Item]:
     ]
 
 
-def _resume(inventory: AppInventory) -> list[Item]:
+def give_to_deployer(inventory: AppInventory) -> list[Item]:
+    """The owner's tools, or GitOps, deploy the app on Talos from now on."""
     _, target = platforms.clusters_of(inventory.platforms)
-    resume = target.gitops.resume(inventory)
-    return resume if inventory.installed else volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *resume])
+    resume, fields = target.gitops.resume(inventory), ownership.return_on_talos(inventory, at_commit=True)
+    if inventory.installed or not resume:
+        return [*fields, *resume]
+    return [*volumes.before_resume(inventory, [*arrival.unpin_images(inventory), *fields, *resume]), *ownership.return_deployers_on_talos(inventory)]
 
 
 def pause_target_again(inventory: AppInventory) -> list[Item]:

@@ -8,6 +8,7 @@ from dataclasses import astuple, dataclass, replace
 from datetime import datetime
 
 from portkey_migrate.apps.objects.carrying import KeepSetting
+from portkey_migrate.apps.objects.ownership import ReturnCarriedFields
 from portkey_migrate.apps.platform.platforms import clusters_of
 from portkey_migrate.apps.workloads.newer_builds import NewerBuild, forecast, is_unprotected, newer_builds, pulls_of_tags
 from portkey_migrate.apps.workloads.placeholders import EndPlaceholder
@@ -128,7 +129,8 @@ class ChangedApp:
         steps = [change.carry for change in self._found or () if change.carry is not None]
         added = [NewRow(step.name, stored_items.to_data(step)) for step in (*(KeepSetting(*astuple(step)) for step in steps), *steps)]
         start = next((n for n, row in enumerate(rows) if row.item.get("effect") in ("allows-starts:source", "starts:source")), 0)
-        return [*added[: len(steps)], *rows[:start], *added[len(steps) :], *rows[start:]]
+        returned = [NewRow(step.name, stored_items.to_data(step)) for step in (ReturnCarriedFields("source", *step.key) for step in steps)]
+        return [*added[: len(steps)], *rows[:start], *added[len(steps) :], *rows[start:], *returned]
 
 
 def _with_any_values(row: NewRow) -> NewRow:

@@ -11,12 +11,24 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NoReturn
 
+from portkey_migrate.core.cluster.managed_fields import MANAGERS
 from portkey_migrate.core.cluster.workloads import LAST_RUN
 from portkey_migrate.core.errors import Conflict, NoReply, NotServed, SendRefused, Unreachable
 from portkey_migrate.core.model import Change, Observation, Ref, unflatten, value_at
 from portkey_migrate.core.ports import Clock, Transport
 from portkey_migrate.core.text import shell_line
-from portkey_migrate.systems.kube import claim_users, drain, helm_values, kubectl_commands, operation, relay, secret, template, volume_place
+from portkey_migrate.systems.kube import (
+    claim_users,
+    drain,
+    helm_values,
+    kubectl_commands,
+    operation,
+    ownership,
+    relay,
+    secret,
+    template,
+    volume_place,
+)
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Catalog, Kind, ServedKinds, discover, kind_of, not_served_text
 from portkey_migrate.systems.kube.container_log import ContainerLogs
 from portkey_migrate.systems.kube.http_client import ApiReply, Body, HttpClient, RequestFailed
@@ -41,6 +53,7 @@ _READERS: Mapping[str, Callable[[Kube, Ref], Observation]] = {
     template.KIND: template.read,
     claim_users.KIND: claim_users.read,
     volume_place.KIND: volume_place.read,
+    ownership.KIND: ownership.read,
 }
 
 
@@ -238,6 +251,8 @@ class Kube(KubeQuestions, ContainerLogs):
             self._write(ref, "PATCH", self.kind(patched).path(ref.namespace, name), body, headers)
         elif ref.kind == template.KIND:
             self._send_template(change, seen, headers)
+        elif ref.kind == ownership.KIND:
+            self._send_ownership(ownership.object_of(ref), seen, token)
         elif ref.kind == claim_users.KIND:
             pod, body = claim_users.next_deletion(ref, seen)
             self._write(ref, "DELETE", self.kind("Pod").path(ref.namespace, pod), body, headers)
@@ -268,8 +283,13 @@ class Kube(KubeQuestions, ContainerLogs):
     def _send_volume_place(self, change: Change, seen: Observation, token: str) -> None:
         request = volume_place.request(change, seen)
         path = self.kind("PersistentVolume").path("", "" if request.method == "POST" else change.ref.name)
-        step, _, attempt = token.partition("#")
-        self._write(change.ref, request.method, path, request.body, {"X-Portkey-Step": f"{step}:{request.part}#{attempt}"})
+        self._write(change.ref, request.method, path, request.body, _headers_of_part(token, request.part))
+
+    def _send_ownership(self, owned: Ref, seen: Observation, token: str) -> None:
+        fields = self._fields(Change(owned, {}, value_at(seen.object, ownership.NEXT_PATCH)))
+        body = unflatten({**fields, "metadata.resourceVersion": seen.version})
+        headers = _headers_of_part(token, "managers" if MANAGERS in fields else "marks")
+        self._write(owned, "PATCH", self.kind(owned.kind).path(owned.namespace, owned.name), body, headers)
 
     def manual_commands(self, change: Change) -> kubectl_commands.Commands:
         if change.ref.kind == "Drain":
@@ -313,10 +333,14 @@ class Kube(KubeQuestions, ContainerLogs):
         fields = {**change.sent_only, **(change.after or {})}
         copy_of = str(fields.pop("copy-of", ""))
         suffixes = fields.pop("copy-with-suffix", {})
+        not_applied = fields.pop(ownership.NOT_APPLIED, ())
+        if annotations := fields.pop(ownership.COPY_ANNOTATIONS, ()):
+            fields = {**ownership.copied_annotations(self._original(change.ref.kind, copy_of), annotations, not_applied), **fields}
         if recorded := fields.pop("copy-content", None):
-            side, namespace, name = copy_of.split("/", 2)
-            original = {**self._peers, self.side: self}[side].raw(change.ref.kind, namespace, name)
+            original = self._original(change.ref.kind, copy_of)
             content = secret.filled_resource(self._key, recorded, original, f"{change.ref.kind} {copy_of}")
+            if change.call == "patch" and ownership.has_last_applied(original):
+                content |= ownership.with_applied_content(self.raw(change.ref.kind, change.ref.namespace, change.ref.name), original)
             return content | ({"spec": helm_values.overridden_spec(content, recorded["overrides"])} if "overrides" in recorded else {}) | fields
         if change.ref.kind != "Secret":
             return fields
@@ -326,10 +350,13 @@ class Kube(KubeQuestions, ContainerLogs):
         plain = {path: value for path, value in fields.items() if path not in wanted}
         data = {key: value for key, value in unflatten(wanted).get("data", {}).items() if value is not None}
         if data or suffixes:
-            side, namespace, name = copy_of.split("/") if copy_of else (self.side, change.ref.namespace, change.ref.name)
-            original = {**self._peers, self.side: self}[side].raw("Secret", namespace, name)
+            original = self._original("Secret", copy_of or f"{self.side}/{change.ref.namespace}/{change.ref.name}")
             plain["data"] = secret.filled(self._key, data, original, copy_of) | secret.with_suffixes(suffixes, original, copy_of)
         return plain
+
+    def _original(self, kind: str, copy_of: str) -> Mapping[str, Any] | None:
+        side, namespace, name = copy_of.split("/", 2)
+        return {**self._peers, self.side: self}[side].raw(kind, namespace, name)
 
     def _with_new_key(self, fields: dict[str, Any]) -> dict[str, Any]:
         """The fields of a Secret of `traffic/relays/objects.py`."""
@@ -368,6 +395,12 @@ class Kube(KubeQuestions, ContainerLogs):
         for key in read:
             versions.pop(key)
         return version if all(now.get(key, "") == version_then for key, version_then in read.items()) else ""
+
+
+def _headers_of_part(token: str, part: str) -> dict[str, str]:
+    """For one of several requests that a step sends to the same object."""
+    step, _, attempt = token.partition("#")
+    return {"X-Portkey-Step": f"{step}:{part}#{attempt}"}
 
 
 def _raise_error(method: str, ref: Ref, reply: ApiReply) -> NoReturn:

@@ -8,6 +8,7 @@ from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any
 
+from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.errors import Unreachable
 from portkey_migrate.core.model import value_at
 from portkey_migrate.systems.kube.catalog import NOT_LISTED, Kind
@@ -32,7 +33,6 @@ DEPENDENT_KINDS = frozenset({"events", "events.events.k8s.io", "endpoints"})
 #: An ending Pod and its CiliumEndpoint outlive the step that has deleted their workload. What owners of these kinds own does not keep a namespace
 #: from being empty: such an owner is in the same namespace, so one that stays is listed itself.
 LISTED_OWNERS = frozenset({"Deployment", "ReplicaSet", "Pod", "Service"})
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _PAGE_SIZE = "500"
 _CONNECTIONS = 3  # for the lists of all kinds. Each holds a page in the memory of the API server, which can be a small board
 
@@ -123,8 +123,8 @@ def reduced(kind: Kind, item: Manifest) -> Manifest:
         entries = item["metadata"]["managedFields"]
         is_claim = kind.name == "PersistentVolumeClaim"  # the whole entries show which fields the claim's manifest sets
         metadata["managedFields"] = entries if is_claim else [{"manager": entry.get("manager", "")} for entry in entries]
-    if _LAST_APPLIED in (metadata.get("annotations") or {}):
-        metadata["annotations"] = {key: value for key, value in metadata["annotations"].items() if key != _LAST_APPLIED}
+    if LAST_APPLIED in (metadata.get("annotations") or {}):
+        metadata["annotations"] = {key: value for key, value in metadata["annotations"].items() if key != LAST_APPLIED}
     if kind.name in ONLY_METADATA:
         content = {}
     elif "." in kind.name:  # scanners store reports of megabytes beside `spec`

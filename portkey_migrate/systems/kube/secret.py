@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from typing import Any
 
+from portkey_migrate.core.cluster.names import LAST_APPLIED
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import escape_key
 from portkey_migrate.core.plan.secrets import HIDDEN, hide
@@ -21,15 +22,13 @@ from portkey_migrate.core.plan.secrets import HIDDEN, hide
 _PREFIX = "hmac:"
 #: A field that a masked Secret has if it holds a CA.
 IS_AUTHORITY = "isAuthority"
-#: `kubectl apply` stores the complete object in this annotation, with its values.
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 def masked(key: bytes, thing: Mapping[str, Any]) -> dict[str, Any]:
     """A Secret with an HMAC in place of each value."""
     meta = {name: value for name, value in thing.get("metadata", {}).items() if name != "managedFields"}
-    if _LAST_APPLIED in meta.get("annotations", {}):
-        meta["annotations"] = {name: value for name, value in meta["annotations"].items() if name != _LAST_APPLIED}
+    if LAST_APPLIED in meta.get("annotations", {}):
+        meta["annotations"] = {name: value for name, value in meta["annotations"].items() if name != LAST_APPLIED}
     out = {name: value for name, value in thing.items() if name not in ("data", "stringData", "metadata")}
     data = thing.get("data") or {}
     if "ca.key" in data or ("tls.crt" in data and _is_authority(data["tls.crt"])):

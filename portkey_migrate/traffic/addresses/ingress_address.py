@@ -11,6 +11,7 @@ from itertools import chain
 
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY, PauseSync
 from portkey_migrate.apps.network.route_addresses import current_address, published_addresses
+from portkey_migrate.apps.objects.ownership import RecordManagers, ReturnFields
 from portkey_migrate.apps.platform.product import chosen_name
 from portkey_migrate.apps.storage.volsync import NOT_RECONCILED
 from portkey_migrate.core.checks import check
@@ -311,13 +312,15 @@ def move_address(task: Task, inventory: CopiedObjects | None) -> Recipe:
     what = f"{len(releases)} addresses of the ingress move" if releases[1:] else "The address of the ingress, which all apps share, moves"
     moves = [step for release in releases for step in (release, _beside(release, TakeAddress))]
     question = Confirm(f"{what} from K3s to Talos. Continue?")
-    return {"done": [*checks, question, *_preparation(task, releases), *moves, Check("apps-answer-at-the-ingress-address")]}
+    records = [RecordManagers("source", "Service", release.namespace, release.service) for release in releases if release.service]
+    return {"done": [*checks, question, *records, *_preparation(task, releases), *moves, Check("apps-answer-at-the-ingress-address")]}
 
 
 def return_address(task: Task, inventory: CopiedObjects | None) -> Recipe:
     releases = _releases(inventory)
     returns = [item for release in reversed(releases) for item in (Undo(_beside(release, TakeAddress)), Undo(release, _IS_FREE))]
-    return {"todo": [*returns, *undo(_preparation(task, releases))]}
+    fields = [ReturnFields("source", "Service", release.namespace, release.service) for release in releases if release.service]
+    return {"todo": [*returns, *fields, *undo(_preparation(task, releases))]}
 
 
 INGRESS_ADDRESS_TASK = Method(

@@ -13,12 +13,14 @@ from typing import Any
 from portkey_migrate.apps.network.network_policies import digest_of_rules
 from portkey_migrate.apps.objects.cluster_ips import fix_for_cluster_ip, with_cluster_ip
 from portkey_migrate.apps.objects.copying import StepOnTalos
+from portkey_migrate.apps.objects.metadata import carried_metadata
 from portkey_migrate.apps.objects.namespace import MakeNamespace
-from portkey_migrate.apps.objects.object_rules import carried_metadata, cleaned
+from portkey_migrate.apps.objects.object_rules import cleaned
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, MADE_BY_FIELD, STAND_IN_FIELD
+from portkey_migrate.core.cluster.names import COPIED_RULES_FIELD, LAST_APPLIED, MADE_BY_FIELD, STAND_IN_FIELD
 from portkey_migrate.core.errors import SendRefused
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.steps import OnRollback, Sharing, Step, decode_step
 from portkey_migrate.traffic.relays.entrance import MakeEntranceSecret
 from portkey_migrate.traffic.relays.policies import MakeRelayPolicy, MakeStandbyPolicy, MakeToPolicy
@@ -160,8 +162,9 @@ class ReturnToStandIn(Step):
 
     def sent_only(self, context: Context) -> Fields:
         found = context.get(self.ref(context)).object
+        applied = {annotation_path(LAST_APPLIED): None}  # the next move brings a newer one
         if value_at(found, "spec.type") not in ("NodePort", "LoadBalancer"):
-            return {}
+            return applied
         of_its_type = (
             "externalTrafficPolicy",
             "healthCheckNodePort",
@@ -169,7 +172,7 @@ class ReturnToStandIn(Step):
             "loadBalancerClass",
             "loadBalancerSourceRanges",
         )
-        return {"spec.ports": caller_ports(found), **{f"spec.{key}": None for key in (*of_its_type, "loadBalancerIP")}}
+        return {**applied, "spec.ports": caller_ports(found), **{f"spec.{key}": None for key in (*of_its_type, "loadBalancerIP")}}
 
 
 def is_stand_in(item: Mapping[str, Any]) -> bool:

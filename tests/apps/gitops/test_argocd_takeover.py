@@ -8,7 +8,7 @@ import yaml
 
 from portkey_migrate.apps.assignment.objects import ClusterObjects
 from portkey_migrate.apps.gitops.argocd.checks import gitops_pause_is_tolerated, no_drift_before_release, target_gitops_is_paused
-from portkey_migrate.apps.gitops.argocd.copies import CopyToArgoCd, TakeOverRelease, objects_of_task
+from portkey_migrate.apps.gitops.argocd.copies import CopyToArgoCd, TakeOverRelease, objects_of_task, return_to_argo_cd
 from portkey_migrate.apps.gitops.argocd.engine import ArgoCd, ResumeSync, StageBackup
 from portkey_migrate.apps.gitops.argocd.root import MakeRootApplication, ReleaseRootApplication, folder_is_applied, has_let_go, loose_ends
 from portkey_migrate.core.cluster.context import Context
@@ -159,7 +159,8 @@ def test_platform_on_talos_is_changed_only_if_it_is_incomplete(destination, is_c
 
 def test_platform_starts_after_the_folder_was_checked_and_before_the_root_applies_it():
     keys = [ObjectKey("Application", "argocd", name) for name in ("talos-root", "certs")]
-    assert ArgoCd("target").take_over(keys) == ([MakeRootApplication()], [TakeOverRelease(*keys[1]), ReleaseRootApplication()])
+    release = [TakeOverRelease(*keys[1]), return_to_argo_cd(keys[1]), ReleaseRootApplication()]
+    assert ArgoCd("target").take_over(keys) == ([MakeRootApplication()], release)
 
 
 def test_root_applies_only_the_marker_at_first_and_after_a_rollback():

@@ -142,7 +142,7 @@ def test_applications_without_any_repository_are_copied_and_get_no_root():
     folder = argo_cd_folder(argocd.application("certs", chart="cert-manager"), tasks=argocd.installing({}))
     assert set(folder.files()) == {"talos-apps/kustomization.yaml", "talos-apps/application/argocd/certs.yaml"}
     probe, release_steps = ArgoCd("target").take_over(folder.to_prepare)
-    assert (probe, [step.kind for step in release_steps]) == ([], ["argocd-take-over-release"])
+    assert (probe, [step.kind for step in release_steps]) == ([], ["argocd-take-over-release", "return-fields"])
 
 
 @pytest.mark.parametrize("has_more", [False, True])

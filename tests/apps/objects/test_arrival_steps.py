@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from portkey_migrate.apps.earlier_releases.give_to_helm import GiveToHelm
 from portkey_migrate.apps.images import PinImages, PinImagesAgain
-from portkey_migrate.apps.objects.copying import GiveToHelm
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.migration import NothingBegun
 from portkey_migrate.core.model import App, Change, Member, Observation

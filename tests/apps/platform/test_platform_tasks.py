@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -12,6 +11,7 @@ from portkey_migrate.commands.session.session import load_plan
 from portkey_migrate.core.errors import Refused, RolledBack
 from portkey_migrate.core.model import Task
 from portkey_migrate.moves.engine.transitions import Outcome
+from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from tests.apps.platform.clusters import Cluster
 from tests.support.console import Console
 
@@ -63,9 +63,7 @@ def test_copied_certificate_keeps_its_issuer(console: Console, source: Cluster) 
     """Else cert-manager requests a new one."""
     console.task = Task("seed-tls-secrets", "seed-tls-secrets")
     console.advance()
-    annotations: dict[str, Any] = console.clusters["target"].get("Secret", "wiki", "wiki-tls")["metadata"]["annotations"]
-    assert annotations[ISSUER] == "le"
-    assert "a" not in annotations
+    assert console.clusters["target"].get("Secret", "wiki", "wiki-tls")[COPY_ANNOTATIONS] == [ISSUER, "a"]  # a real cluster sends their values
 
 
 def test_key_of_sealed_secrets_keeps_the_label_by_which_it_is_found(console, source):

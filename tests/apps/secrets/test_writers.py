@@ -9,6 +9,7 @@ from portkey_migrate.apps.secrets import writers
 from portkey_migrate.apps.secrets.writers import Values
 from portkey_migrate.core.model import unflatten
 from portkey_migrate.systems.kube import certificates
+from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 from portkey_migrate.systems.kube.secret import masked
 from tests.support.manifests import manifest
 
@@ -68,14 +69,17 @@ def test_value_of_external_secrets_is_kept_unless_it_follows_a_store_or_rotates(
 
 
 def annotations_of_a_copy(found, **options):
-    return unflatten(writers.metadata_of_a_copy(found, **options)).get("metadata", {}).get("annotations", {})
+    return writers.metadata_of_a_copy(found, **options).get(COPY_ANNOTATIONS, [])
 
 
-def test_copy_has_what_its_controller_needs_and_no_trace_of_the_values():
-    assert annotations_of_a_copy(secret({**ISSUED, **SYNCED, "kapp.k14s.io/original": "the values"})) == ISSUED
-    assert annotations_of_a_copy(secret(owner=manifest("SealedSecret.bitnami.com/wiki/key"))) == {writers.MANAGED: "true"}
+def test_copy_has_what_its_controller_needs_and_the_journal_no_trace_of_the_values():
+    original = secret({**ISSUED, **SYNCED, "kapp.k14s.io/original": "the values"})
+    assert annotations_of_a_copy(original) == [*ISSUED, "kapp.k14s.io/original"]
+    assert "the values" not in str(writers.metadata_of_a_copy(original))
+    sealed = writers.metadata_of_a_copy(secret(owner=manifest("SealedSecret.bitnami.com/wiki/key")))
+    assert unflatten(sealed)["metadata"]["annotations"] == {writers.MANAGED: "true"}
 
 
 def test_mirror_without_its_original_is_a_plain_secret_so_that_reflector_does_not_delete_it():
-    assert annotations_of_a_copy(secret(REFLECTS)) == REFLECTS
-    assert annotations_of_a_copy(secret(REFLECTS), has_original=False) == {}
+    assert annotations_of_a_copy(secret(REFLECTS)) == [*REFLECTS]
+    assert annotations_of_a_copy(secret(REFLECTS), has_original=False) == []

@@ -27,7 +27,9 @@ def add_daemon_set(cluster, name="agent", **status):
 
 
 def step_names(inventory, method="singleton"):
-    return [item.name for items in methods.METHODS[method].forward(WHOLE, inventory).values() for item in items if isinstance(item, Step)]
+    """Without those with which the commit returns the fields a second time."""
+    steps = (item for items in methods.METHODS[method].forward(WHOLE, inventory).values() for item in items if isinstance(item, Step))
+    return [step.name for step in steps if not getattr(step, "at_commit", False)]
 
 
 def test_daemon_set_is_a_member(clusters):

@@ -113,7 +113,7 @@ def test_only_the_app_of_an_unknown_operator_is_refused_until_the_plan_says_how_
 
 def test_cluster_of_cloudnative_pg_hands_over_its_last_transaction_before_its_pods_end(tmp_path):
     steps = [name.partition("/")[0] for name in Case("cloudnative-pg", tmp_path).steps("shop") if name.endswith(("/db", "/shop"))]
-    assert " ".join(steps[steps.index("follow:target") :]) == (
+    assert " ".join(steps[steps.index("follow:target") : steps.index("return-fields:target")]) == (
         "follow:target local-images-start:target fence-on:source scale-to-0:source stop-writes:source suspend:source end-instances:source "
         "fence-off:target promote:target unsuspend:target admit-clients:target scale-up:target own-images:target"
     )

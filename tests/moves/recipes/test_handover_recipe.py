@@ -52,6 +52,7 @@ def test_each_step_after_prepared_is_undone_or_kept() -> None:
     without_a_trace = [f"{step}:source/vaultwarden/vaultwarden" for step in way_back]
     without_a_trace += ["count-connections:target/vaultwarden/vaultwarden"]
     without_a_trace += [f"{step}:target/Deployment/vaultwarden/vaultwarden" for step in ("local-images-start", "own-images")]
+    without_a_trace += {name for name in done if name.startswith(("record-managers:", "return-fields:"))}
     assert sorted(set(done) - set(undone)) == sorted([*KEPT, *without_a_trace, END_OF_PLACEHOLDER.format("again")])
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from portkey_migrate.core import recipes
 from portkey_migrate.core.items import Undo, step_of
-from portkey_migrate.core.model import App, Volume
+from portkey_migrate.core.model import App, Ref, Volume
 from portkey_migrate.core.model.relays import BY_RELAYS, Relay, RelayPort
 from portkey_migrate.core.model.ways import COPY
 from portkey_migrate.core.steps import Step
@@ -83,7 +83,7 @@ def rollbacks(method):
     forward, back = recipe(method)
     for length in range(len(forward) + 1):
         begun = [item for item in forward[:length] if isinstance(item, Step)]
-        changes = dict.fromkeys((step.name for step in begun), SimpleNamespace(is_noop=False))
+        changes = dict.fromkeys((step.name for step in begun), SimpleNamespace(is_noop=False, ref=Ref("source", "Deployment", "shop", "web")))
         yield states(begun)[-1], list(recipes.applicable(back, changes, switchover_attempted=any(step.switchover for step in begun)))
 
 

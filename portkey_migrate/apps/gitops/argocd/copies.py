@@ -16,6 +16,7 @@ from portkey_migrate.apps.gitops.argocd.applications import (
 )
 from portkey_migrate.apps.gitops.engine import installed_apps, tasks_for_git
 from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
+from portkey_migrate.apps.objects.ownership import IN_ARGO_CD, NOBODY, ReturnFields
 from portkey_migrate.apps.platform.carried import installation_of
 from portkey_migrate.apps.platform.shared_deployers import recorded_policies
 from portkey_migrate.core.cluster.context import Context
@@ -101,9 +102,15 @@ def _is_for_a_repository(secret: Object) -> bool:
     return labels_of(secret).get(_SECRET_TYPE) in ("repository", "repo-creds")
 
 
+def return_to_argo_cd(key: ObjectKey) -> ReturnFields:
+    """The file of an Application or an AppProject for Talos lacks the fields that can be secret. Argo CD would remove them if it managed them."""
+    return ReturnFields("target", key.kind, IN_ARGO_CD, key.name, "source" if key.kind == "Secret" else NOBODY)
+
+
 def _forward(task: Task, found: CopiedObjects | None) -> Recipe:
     names = found.objects if found is not None else (f"{kind}/argocd/typical" for kind in ("Secret", "AppProject", "Application"))
-    return {"done": [CopyToArgoCd(*ObjectKey.parse(name)) for name in names]}
+    keys = [*map(ObjectKey.parse, names)]
+    return {"done": [*(CopyToArgoCd(*key) for key in keys), *map(return_to_argo_cd, keys)]}
 
 
 _WORDS = {"moves": "copies Argo CD's repositories, projects and Applications, without automatic sync", "back": "the copies stay", "data": "none"}

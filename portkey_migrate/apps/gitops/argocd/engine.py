@@ -300,6 +300,7 @@ class ArgoCd(GitOps):
 
     def take_over(self, objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]]:
         releases: list[Item] = [copies.TakeOverRelease(*key) for key in objects if key.name != ROOT]
+        releases += [copies.return_to_argo_cd(key) for key in objects if key.name != ROOT]
         if objects and objects[0].name != ROOT:
             return [], releases
         return [root.MakeRootApplication()], [*releases, root.ReleaseRootApplication()]

@@ -9,7 +9,7 @@ from portkey_migrate.apps.gitops.engine import folder_request, objects_on_talos
 from portkey_migrate.apps.gitops.flux.folder import FluxFolder
 from portkey_migrate.apps.gitops.flux.objects import KUSTOMIZATION, RELEASE, SUSPEND, applied_by, progress_of
 from portkey_migrate.apps.gitops.flux.on_talos import DELETION
-from portkey_migrate.apps.gitops.flux.steps import BringAlong, deployers_on_talos
+from portkey_migrate.apps.gitops.flux.steps import BringAlong, deployers_on_talos, return_to_flux
 from portkey_migrate.apps.gitops.folder import ROOT
 from portkey_migrate.apps.network.route_addresses import readable
 from portkey_migrate.apps.network.routes import ROUTE_KINDS
@@ -123,9 +123,10 @@ class ReleaseRoot(StepOnTalos):
 def takeover_items(objects: Sequence[ObjectKey]) -> tuple[list[Item], list[Item]]:
     """`objects`: the root, its source, what the folder needs, and the Kustomizations with inline settings."""
     root, source, *others = objects or [ObjectKey(kind, "" if kind == "Namespace" else "flux-system", ROOT) for kind in _TYPICAL]
-    needs = (BringAlong(*key) for key in others if key.kind != KUSTOMIZATION)
-    inline = (GiveInlineSettings(*key) for key in others if key.kind == KUSTOMIZATION)
-    return [*needs, MakeRoot(*root), FetchSource(*source)], [*inline, ReleaseRoot(*root)]
+    needs = [key for key in others if key.kind != KUSTOMIZATION]
+    inline = [key for key in others if key.kind == KUSTOMIZATION]
+    probe: list[Item] = [*(BringAlong(*key) for key in needs), *map(return_to_flux, needs), MakeRoot(*root), FetchSource(*source)]
+    return probe, [*(GiveInlineSettings(*key) for key in inline), ReleaseRoot(*root), *map(return_to_flux, (*inline, root))]
 
 
 def folder_is_applied(context: Context, on_talos: ClusterObjects) -> CheckResult:

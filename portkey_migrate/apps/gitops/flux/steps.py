@@ -12,6 +12,7 @@ from portkey_migrate.apps.assignment.reading import require_all_kinds
 from portkey_migrate.apps.fence import was_released
 from portkey_migrate.apps.gitops.engine import is_installed_by_the_plan
 from portkey_migrate.apps.gitops.flux.objects import (
+    KUSTOMIZATION,
     RELEASE,
     SUSPEND,
     deployer_of,
@@ -20,6 +21,7 @@ from portkey_migrate.apps.gitops.flux.objects import (
 from portkey_migrate.apps.gitops.flux.on_talos import PARENT_SUFFIX, read_kustomizations
 from portkey_migrate.apps.objects.copying import StepOnTalos, copy_of
 from portkey_migrate.apps.objects.object_rules import SUSPENDED
+from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.carried import stored_release
 from portkey_migrate.apps.platform.shared_deployers import waiting_for
 from portkey_migrate.apps.storage.volsync import seconds
@@ -63,6 +65,14 @@ class BringAlong(StepOnTalos):
 def follows_k3s(on_talos: Object | None) -> bool:
     """Whether `BringAlong` creates or updates an object."""
     return on_talos is None or (bool(value_at(on_talos, _BROUGHT)) and deployer_of(on_talos) is None)
+
+
+def return_to_flux(key: ObjectKey) -> ReturnFields:
+    """For what Talos' own directory in Git can have. It gets no labels of Flux, which tell `migrate` that Git deploys it there.
+
+    The file of a Kustomization lacks the fields that can be secret. Flux would remove them if it managed them.
+    """
+    return ReturnFields("target", *key, NOBODY if key.kind == KUSTOMIZATION else "source")
 
 
 class KeepClaim(Step):

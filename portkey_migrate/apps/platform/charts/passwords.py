@@ -3,26 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from portkey_migrate.apps.assignment.deployers import Deployers
 from portkey_migrate.apps.assignment.objects import ClusterObjects, Object, ObjectIndex, annotations_of, pod_template
 from portkey_migrate.apps.assignment.references import settings_of
 from portkey_migrate.apps.network.route_addresses import readable
-from portkey_migrate.apps.objects.copying import GiveToHelm
 from portkey_migrate.apps.objects.namespace import MakeNamespace
+from portkey_migrate.apps.objects.ownership import NOBODY, ReturnFields
 from portkey_migrate.apps.platform.charts.renderings import Rendering
 from portkey_migrate.apps.platform.restarts import Restart
 from portkey_migrate.apps.secrets.steps import CopySecret
 from portkey_migrate.apps.secrets.writers import Manifest, is_credential
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.workloads import OWNERS
 from portkey_migrate.core.errors import Blocked, SendRefused
 from portkey_migrate.core.items import Item
-from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, escape_key, value_at
+from portkey_migrate.core.model import Change, Fields, Observation, Ref, Task, escape_key
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
-from portkey_migrate.core.model.results import CheckResult, ok
+from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import CopiedObjects, OwnCommand, Words
 from portkey_migrate.core.steps import OnRollback, Sharing, Step
 from portkey_migrate.systems import helm
@@ -52,25 +50,6 @@ class SeedForChart(CopySecret):
         on_k3s, on_talos = (_data(self.key, side, context) for side in ("source", "target"))
         result = super().verify(change, context)
         return result.changed(values={**result.values, _EQUAL: [name for name in on_k3s if on_talos.get(name) == on_k3s[name]]})
-
-
-class GiveSecretToHelm(GiveToHelm):
-    """Lets Helm change a Secret that the step before has written."""
-
-    kind = "give-secret-to-helm"
-    name_format = "{kind}:target/{namespace}/{object}/{after}"
-    sharing = Sharing.NONE
-    after: str  # the kind of that step
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        is_ours = value_at(observed.object, MADE_BY_FIELD) and self.after == SeedForChart.kind
-        if observed.object is None or is_ours or _was_restored(self.namespace, self.object, context):
-            wanted = super().desired(observed, context)
-            return wanted and {path: f"{key}-{self.after}" for path, key in wanted.items()}
-        return {}
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        return ok("Helm can change it")
 
 
 class RestorePasswords(Step):
@@ -127,7 +106,7 @@ class ReadPasswords(Restart):
 
     def desired(self, observed: Observation, context: Context) -> Fields | None:
         names = _secrets_of(observed.object) if observed.object is not None else ()
-        is_outdated = any(_was_restored(self.namespace, name, context) for name in names)
+        is_outdated = any(was_restored(self.namespace, name, context) for name in names)
         return super().desired(observed, context) if is_outdated or observed.object is None else {}
 
 
@@ -152,13 +131,13 @@ def around(commands: Item, task: Task, found: CopiedObjects | None) -> list[Item
         return [commands]
     keys = [*map(ObjectKey.parse, found.objects)]
     command = next(words for words in task.commands.run if helm.installation(words) == installation)
-    before: list[Item] = [MakeNamespace(keys[0].namespace)]
+    before: list[Item] = [MakeNamespace(keys[0].namespace), ReturnFields("target", "Namespace", "", keys[0].namespace, NOBODY)]
     after: list[Item] = []
     for kind, namespace, name in keys:
         if kind == "Secret":
-            handover = GiveSecretToHelm(kind, namespace, name, SeedForChart.kind)
-            before += [SeedForChart(namespace, name, installation.release), handover]
-            after += [RestorePasswords(namespace, name, task.name, command), replace(handover, after=RestorePasswords.kind)]
+            for_helm = ReturnFields("target", kind, namespace, name, NOBODY)  # on K3s, a GitOps engine can have installed the chart
+            before += [SeedForChart(namespace, name, installation.release), for_helm]
+            after += [RestorePasswords(namespace, name, task.name, command), for_helm]
         else:
             after.append(ReadPasswords(kind, namespace, name))
     return [*before, commands, *after]
@@ -184,7 +163,7 @@ def _secrets_of(workload: Object) -> list[str]:
     return [name for name, _ in settings_of(pods.spec, "Secret")] if pods is not None else []
 
 
-def _was_restored(namespace: str, secret: str, context: Context) -> bool:
+def was_restored(namespace: str, secret: str, context: Context) -> bool:
     change = context.changes.get(RestorePasswords(namespace, secret, "", ()).name)
     return change is not None and bool(change.after)
 

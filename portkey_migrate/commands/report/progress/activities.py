@@ -123,6 +123,7 @@ _STEPS = (
     ("", "", "keep-connections standby-policy export-policy admit-clients settle select-only-app await-traefik lead-back end-lead-back"),
     ("", "", "count-connections"),
     ("", "", "exclude-relays restore-budget select-only-relays restore-selector release-services give-to-helm flux-keep-claim mount-claims"),
+    ("", "", "record-managers return-fields return-carried-fields return-gateway-definition"),
     ("", "", "retain-copy release-copy keep-from-flux bring-along keep-setting pin-images pin-images-again restore-strategy local-images own-images"),
     ("", "", "udp-service udp-slice switch-udp-endpoint divert-udp restore-udp allow-sharing share-address"),
     ("", "", "address-pool service-address-pool advertise-address advertise-ingress-address node-ports external-ips take-service-address"),

@@ -1,0 +1,23 @@
+"""The labels and annotations that releases up to 0.4.0 left out of a copy, and that a copy has today."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from portkey_migrate.core.model import Fields, split_path
+from portkey_migrate.core.model.changes import annotation_path
+
+_OF_ENGINES = ("argocd.argoproj.io/", "kustomize.toolkit.fluxcd.io/")
+_OF_THE_GENERATOR = "secret-generator.v1.mittwald.de/"
+
+
+def without_settings_of_engines(content: Fields) -> dict[str, Any]:
+    """For comparisons: the digests in their journals, and the copies that they have made, lack these."""
+    return {path: value for path, value in content.items() if not (path.startswith("metadata.") and split_path(path)[-1].startswith(_OF_ENGINES))}
+
+
+def annotations_left_out(original: Mapping[str, Any]) -> dict[str, Any]:
+    """Those that no deployer brings back. Without them, the password of a Secret is generated again when its manifest is applied."""
+    annotations = original["metadata"].get("annotations") or {}
+    return {annotation_path(name): value for name, value in annotations.items() if name.startswith(_OF_THE_GENERATOR)}

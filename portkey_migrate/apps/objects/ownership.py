@@ -1,0 +1,182 @@
+"""The steps that give an object back to whoever deploys it, after `migrate` has copied or changed it (docs/reference/ownership.md).
+
+A deployer removes a field only if it has managed it alone, and most refuse to change a field of another manager (facts/kubernetes#field-managers).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from http import HTTPStatus
+from typing import Any
+
+from portkey_migrate.apps.earlier_releases.metadata import annotations_left_out
+from portkey_migrate.apps.objects.metadata import Until, late_metadata
+from portkey_migrate.core.cluster.context import Context
+from portkey_migrate.core.cluster.managed_fields import MANAGERS, Entry, entries_of_others, has_fields_to_return, returned_managers
+from portkey_migrate.core.cluster.names import MADE_BY_FIELD
+from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, split_path, value_at
+from portkey_migrate.core.model.results import CheckResult, ok, warn
+from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.systems.kube import kube_of, ownership, template
+
+Object = Mapping[str, Any]
+
+#: As `ReturnFields.like`: the fields get no manager, so whoever applies the object next has no conflict, and removes none of them.
+NOBODY = ""
+#: As a namespace: that of Argo CD, which can differ between the clusters.
+IN_ARGO_CD = "(argocd)"
+#: The field of an `Ownership`, and its value when no patch is needed.
+_STATE = "manager"
+_RETURNED = "deployer"
+#: The observation of an object that needs no patch.
+RETURNED = Observation({_STATE: _RETURNED})
+_RECORD = "managers"
+_WITH_FIXED_SPEC = ("PersistentVolume", "PersistentVolumeClaim")
+
+
+class _OfOwnership(Step):
+    name_format = "{kind}:{side}/{object_kind}/{namespace}/{object}"
+    on_rollback = OnRollback.NOTHING
+    side: Side
+    object_kind: str
+    namespace: str
+    object: str
+
+    def ref(self, context: Context) -> Ref:
+        return ownership.ref_of(self._on(self.side, context))
+
+    def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
+        """An app also moves with the role of an earlier release, which lacks some. `optional_permissions` has them."""
+        return [] if context.inventory is not None else [(verb, self._on(self.side, context)) for verb in self.verbs]
+
+    def _on(self, side: str, context: Context) -> Ref:
+        return Ref(side, self.object_kind, context.names(side).argocd_namespace if self.namespace == IN_ARGO_CD else self.namespace, self.object)
+
+    def _read(self, side: str, context: Context) -> Observation:
+        """An object that our role may not read is not one that `migrate` has written."""
+        try:
+            return context.get(ownership.ref_of(self._on(side, context)))
+        except NotServed:
+            return Observation(None)
+        except Unreachable as error:
+            if error.status != HTTPStatus.FORBIDDEN:
+                raise
+            return Observation(None)
+
+    def _recorded(self, context: Context) -> Sequence[Entry] | None:
+        result = context.results.get(RecordManagers("source", self.object_kind, self.namespace, self.object).name)
+        return None if result is None else result.values.get(_RECORD)
+
+
+class RecordManagers(_OfOwnership):
+    """Records the field managers of an object on K3s. Each change by the move takes a field from them."""
+
+    kind = "record-managers"
+    verbs = ("get",)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        return Observation({})
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        return {}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        """A repeated transition keeps the first record."""
+        entries = self._recorded(context) or entries_of_others(self._read(self.side, context).object)
+        return ok("its field managers are recorded", **{_RECORD: entries})
+
+
+class ReturnFields(_OfOwnership):
+    """Gives an object the field managers and the deployer's marks that it had on K3s. It changes nothing that the app reads.
+
+    The marks need a request before that of the managers, because a request makes its sender the manager of what it changes.
+    """
+
+    kind = "return-fields"
+    retry = Retry.IN_PARTS
+    sharing = Sharing.IN_TURNS
+    like: str = "source"  # the side whose object has the wanted managers, or `NOBODY`
+    at_commit: bool = False
+
+    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
+        changed = (template.workload_of(change.ref) if change.ref.kind == template.KIND else change.ref for change in recorded_changes.values())
+        return any((ref.system, ref.kind, ref.name) == (self.side, self.object_kind, self.object) for ref in changed)
+
+    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
+        found = self._read(self.side, context)
+        live = None if found.deleting else found.object
+        if live is None or not (has_fields_to_return(live) or value_at(live, MADE_BY_FIELD) or self._recorded(context)):
+            return RETURNED
+        original = self._original(context)
+        patch = self._marks(live, original or {}, context) or self._managers(live, original or {}, context, attempted=attempted)
+        return replace(found, object={ownership.NEXT_PATCH: patch}) if patch else RETURNED
+
+    def desired(self, observed: Observation, context: Context) -> Fields:
+        place = self._on(self.side, context)
+        is_needed = value_at(observed.object, _STATE) is None
+        if is_needed and not kube_of(context, self.side).can_i(verb="patch", kind=place.kind, namespace=place.namespace)["allowed"]:
+            return {}
+        return {_STATE: _RETURNED}
+
+    def verify(self, change: Change, context: Context) -> CheckResult:
+        name = f"{self.object_kind} {self.object} on {CLUSTERS[self.side]}"
+        if not change.after:
+            what = f"`migrate` may not patch {name}, so it still manages its fields: a field that you remove from its manifest can stay"
+            return warn(what, "apply the roles that `migrate roles` prints")
+        if self.like != self.side and context.observations.get(_silence_of(self.like)):
+            return warn(f"{CLUSTERS[self.like]} does not answer, so the next apply of {name} may not remove a field that its manifest has lost")
+        return ok("`migrate` manages none of its fields")
+
+    def _original(self, context: Context) -> Object | None:
+        """The app runs on this side, and does not depend on the other cluster any more."""
+        if self.like in (NOBODY, self.side) or context.observations.get(_silence_of(self.like)):
+            return None
+        try:
+            return self._read(self.like, context).object
+        except Unreachable:
+            context.observations[_silence_of(self.like)] = True  # each further object would wait for the same time-out
+            return None
+
+    def _marks(self, live: Object, original: Object, context: Context) -> Fields:
+        """A mark that the object has is newer: its deployer has applied it here."""
+        if not original or self.side != "target":
+            return {}
+        marks = late_metadata(original, Until.SOAK, *([Until.COMMIT] if self.at_commit else [])) | annotations_left_out(original)
+        missing = [path for path in marks if value_at(live, path) is None]
+        labels = {path: marks[path] for path in missing if path.startswith("metadata.labels.")}
+        annotations = [split_path(path)[-1] for path in missing if path not in labels]
+        if not annotations:
+            return labels
+        place = self._on(self.like, context)
+        source = f"{place.system}/{place.namespace}/{place.name}"
+        return {**labels, "copy-of": source, ownership.COPY_ANNOTATIONS: annotations, ownership.NOT_APPLIED: self._withheld(live, original)}
+
+    def _managers(self, live: Object, original: Object, context: Context, *, attempted: bool) -> Fields:
+        """The API server can shorten the list that it gets, so after an attempt it is enough that `migrate` is not in it."""
+        if attempted and not has_fields_to_return(live):
+            return {}
+        earlier = (self._recorded(context) if self.like == "source" else None) or entries_of_others(original)
+        served = kube_of(context, self.side).api_versions(self.object_kind)
+        # With an entry in a version that is not served, a custom resource cannot be applied (github.com/kubernetes/kubernetes/issues/111937).
+        earlier = [entry if entry.get("apiVersion") in served else {**entry, "apiVersion": served[0]} for entry in earlier]
+        entries = returned_managers(live, earlier, [("f:spec", f"f:{field}") for field in self._withheld(live, original)])
+        return {} if entries is None else {MANAGERS: entries}
+
+    def _withheld(self, live: Object, original: Object) -> list[str]:
+        """The fields in which the copy of a volume differs. If its manifest for Talos lacks one, the deployer must not try to remove it."""
+        spec = original.get("spec") or {} if self.object_kind in _WITH_FIXED_SPEC else {}
+        return [field for field, value in spec.items() if live["spec"].get(field) != value]
+
+
+class ReturnCarriedFields(ReturnFields):
+    """The same for a Secret or a ConfigMap of K3s that has got the values of Talos in a rollback."""
+
+    kind = "return-carried-fields"
+    needs_target = True
+    like: str = "target"
+
+
+def _silence_of(side: str) -> str:
+    return f"the {side} gave no managers"

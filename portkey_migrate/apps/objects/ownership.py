@@ -11,14 +11,17 @@ from http import HTTPStatus
 from typing import Any
 
 from portkey_migrate.apps.earlier_releases.metadata import annotations_left_out
+from portkey_migrate.apps.gitops.flux.objects import deployer_of
 from portkey_migrate.apps.objects.metadata import Until, late_metadata
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.managed_fields import MANAGERS, Entry, entries_of_others, has_fields_to_return, returned_managers
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import NotServed, Unreachable
+from portkey_migrate.core.hints import Fix
 from portkey_migrate.core.model import CLUSTERS, Change, Fields, Observation, Ref, Side, split_path, value_at
+from portkey_migrate.core.model.changes import annotation_path
 from portkey_migrate.core.model.results import CheckResult, ok, warn
-from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
+from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step, inventory_of
 from portkey_migrate.systems.kube import kube_of, ownership, template
 
 Object = Mapping[str, Any]
@@ -32,7 +35,9 @@ _STATE = "manager"
 _RETURNED = "deployer"
 #: The observation of an object that needs no patch.
 RETURNED = Observation({_STATE: _RETURNED})
+_OBSTACLE = "obstacle"
 _RECORD = "managers"
+_RECONCILE = annotation_path("kustomize.toolkit.fluxcd.io/reconcile")
 _WITH_FIXED_SPEC = ("PersistentVolume", "PersistentVolumeClaim")
 
 
@@ -114,20 +119,28 @@ class ReturnFields(_OfOwnership):
         return replace(found, object={ownership.NEXT_PATCH: patch}) if patch else RETURNED
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        place = self._on(self.side, context)
-        is_needed = value_at(observed.object, _STATE) is None
-        if is_needed and not kube_of(context, self.side).can_i(verb="patch", kind=place.kind, namespace=place.namespace)["allowed"]:
-            return {}
         return {_STATE: _RETURNED}
+
+    def first_change(self, observed: Observation, context: Context) -> Change:
+        change = super().first_change(observed, context)
+        obstacle = "" if change.is_noop else self._obstacle(context)
+        return Change(change.ref, {}, {}, {_OBSTACLE: obstacle}) if obstacle else change
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         name = f"{self.object_kind} {self.object} on {CLUSTERS[self.side]}"
-        if not change.after:
-            what = f"`migrate` may not patch {name}, so it still manages its fields: a field that you remove from its manifest can stay"
-            return warn(what, "apply the roles that `migrate roles` prints")
+        if obstacle := change.sent_only.get(_OBSTACLE):
+            what = f"`migrate` still manages fields of {name}, so a field that you remove from its manifest can stay: {obstacle}"
+            return warn(what, Fix("when that is solved", "migrate doctor --repair"))
         if self.like != self.side and context.observations.get(_silence_of(self.like)):
             return warn(f"{CLUSTERS[self.like]} does not answer, so the next apply of {name} may not remove a field that its manifest has lost")
         return ok("`migrate` manages none of its fields")
+
+    def _obstacle(self, context: Context) -> str:
+        """The app runs by now, so a refusal must stop neither its move nor its rollback. The words of a webhook can quote the object."""
+        kube, place = kube_of(context, self.side), self._on(self.side, context)
+        if not kube.can_i(verb="patch", kind=place.kind, namespace=place.namespace)["allowed"]:
+            return "its role may not patch the object"
+        return "the cluster refuses a patch of the object" if kube.refusal_of_patch(place, {}) else ""
 
     def _original(self, context: Context) -> Object | None:
         """The app runs on this side, and does not depend on the other cluster any more."""
@@ -143,7 +156,8 @@ class ReturnFields(_OfOwnership):
         """A mark that the object has is newer: its deployer has applied it here."""
         if not original or self.side != "target":
             return {}
-        marks = late_metadata(original, Until.SOAK, *([Until.COMMIT] if self.at_commit else [])) | annotations_left_out(original)
+        reached = (Until.SOAK, Until.COMMIT) if self.at_commit and _is_for_flux(live, original, context) else (Until.SOAK,)
+        marks = late_metadata(original, *reached) | annotations_left_out(original)
         missing = [path for path in marks if value_at(live, path) is None]
         labels = {path: marks[path] for path in missing if path.startswith("metadata.labels.")}
         annotations = [split_path(path)[-1] for path in missing if path not in labels]
@@ -176,6 +190,11 @@ class ReturnCarriedFields(ReturnFields):
     kind = "return-carried-fields"
     needs_target = True
     like: str = "target"
+
+
+def _is_for_flux(live: Object, original: Object, context: Context) -> bool:
+    """Whether the copy of its Kustomization will apply an object. With Flux' labels, the page for a rebuild expects it to come from Git."""
+    return str(deployer_of(original)) in inventory_of(context).objects and value_at(live, _RECONCILE) != "disabled"
 
 
 def _silence_of(side: str) -> str:

@@ -15,6 +15,7 @@ _FIRED_BY = {
     "advance": "`migrate advance`",
     "rollback": "`migrate rollback KIND NAME`",
     "abort": "a failure before the switchover: the automatic rollback",
+    "give-up": "`migrate advance task NAME`, if the rollback of a task with `volumes` has stopped",
     "waive": "`migrate rollback KIND NAME` with `--talos-is-off`, `--without-copy` or `--overwrite`",
     "complete": "`migrate rollback KIND NAME`, for the steps that were postponed while Talos was off",
     "continue": "`migrate advance`, if the operator has begun a rollback with the runbook",

@@ -38,6 +38,10 @@ class Migration(ABC):
     def recorded(self, subject: str) -> Inventory | None:
         """The inventory of a subject, as its latest transition recorded it."""
 
+    def ever_recorded(self, subject: str) -> Sequence[Inventory]:
+        """The inventories of all transitions of a subject that were not refused, the oldest first."""
+        return ()
+
     @abstractmethod
     def expected(self, subject: str) -> Inventory | None:
         """The recorded inventory, or that on K3s for a subject that was not begun. Can raise `Blocked`."""

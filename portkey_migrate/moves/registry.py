@@ -57,8 +57,8 @@ from portkey_migrate.data.disks import steps as disks_steps
 from portkey_migrate.data.exports import checks as exports_checks
 from portkey_migrate.data.exports import steps as exports_steps
 from portkey_migrate.data.pod_files import check as pod_files
+from portkey_migrate.data.relocation import backup_caches, cleanup, folders, passes, restart, switch
 from portkey_migrate.data.relocation import checks as relocation_checks
-from portkey_migrate.data.relocation import folders, passes, restart, switch
 from portkey_migrate.data.relocation import placeholders as relocation_placeholders
 from portkey_migrate.data.volumes import ceph, claims, definitions, inner_folders, node_folders, retention, storage_test
 from portkey_migrate.data.volumes import checks as volumes_checks
@@ -116,7 +116,7 @@ MODULES = (
     backups, replication, copy_steps, databases_checks, dumps, downtime, exports_checks, exports_steps, ceph, volumes_checks, claims, node_folders,
     inner_folders, fresh_backups,
     definitions, retention, storage_test, writers, disks_steps, pod_files, empty_claims, copy_checks, early_start,
-    relocation_checks, folders, passes, relocation_placeholders, restart, switch,
+    relocation_checks, backup_caches, cleanup, folders, passes, relocation_placeholders, restart, switch,
     # machines
     drain, k3s_disks, etcd, hosts, local_data, reboots, served_hosts, virtual_address, nodes,
     proxmox_checks, devices, restore, snapshots, proxmox_steps,

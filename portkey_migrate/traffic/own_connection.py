@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
 
 from portkey_migrate.apps.workloads.essential_programs import VPN
 from portkey_migrate.core.checks import check
@@ -34,18 +35,34 @@ def move_works_without_the_app(context: Context) -> CheckResult:
 
 
 def needs_of_the_move(context: Context) -> Iterator[CheckResult]:
-    network = network_of(context)
     has_downtime = context.rollback_seconds > 0
-    if network is None or context.inventory is None or not has_downtime:
+    if network_of(context) is None or context.inventory is None or not has_downtime:
         return
     if context.inventory.serves_dns:
-        yield from _names(context)
-    if _is_vpn(context) and (tunnel := next(filter(None, map(network.tunnel_to, kube_of(context, "source").addresses()["addresses"])), "")):
-        what = f"this computer reaches K3s through the tunnel {tunnel}. If that is this app, it stays down until somebody runs `migrate` at home"
+        yield from names_of_api_servers(context)
+        yield from _names_of_shares(context)
+    specs = [pod_spec(member.kind, context.get(member.ref("source")).object) for member in context.inventory.members]
+    yield from own_tunnel(context, "source", specs)
+
+
+def own_tunnel(context: Context, side: str, specs: Iterable[Mapping[str, Any]]) -> Iterator[CheckResult]:
+    """The tunnel through which this computer reaches a cluster, if the Pods that stop may be its VPN."""
+    network = network_of(context)
+    names = [context.subject]
+    for spec in specs:
+        names += [program.image for program in programs_of(spec)]
+    if network is None or not any(re.search(VPN, name) for name in names):
+        return
+    if tunnel := next(filter(None, map(network.tunnel_to, kube_of(context, side).addresses()["addresses"])), ""):
+        what = (
+            f"this computer reaches {CLUSTERS[side]} through the tunnel {tunnel}. "
+            "If that is this app, it stays down until somebody runs `migrate` at home"
+        )
         yield report(context, _LOSS, ["vpn"], what, "run the move on a computer in the home network, inside tmux or screen")
 
 
-def _names(context: Context) -> Iterator[CheckResult]:
+def names_of_api_servers(context: Context) -> Iterator[CheckResult]:
+    """The API servers that `migrate` could not find while the DNS server is down."""
     for side in context.sides:
         api = kube_of(context, side).addresses()
         host = api["host"]
@@ -55,16 +72,12 @@ def _names(context: Context) -> Iterator[CheckResult]:
             fix = [Fix(f"in your kubeconfig, give the cluster of the context {api['context']} these lines:"), *(Fix(to_copy=line) for line in lines)]
             what = f"`migrate` reaches {CLUSTERS[side]} as {host}, which may have no address while this app is down"
             yield report(context, _LOSS, [host], what, fix)
+
+
+def _names_of_shares(context: Context) -> Iterator[CheckResult]:
     inventory = inventory_of(context)
     shares = (*inventory.shares, *(volume.share for volume in inventory.volumes if volume.share))
     for server in dict.fromkeys(share.partition(":")[0] for share in shares):
         if (addresses := context.resolve(server)) and server not in addresses:
             what = f"the app mounts a share of {server}, which may have no address while this app is down"
             yield report(context, _LOSS, [server], what, f"name that server as {addresses[0]} in the volume")
-
-
-def _is_vpn(context: Context) -> bool:
-    names = [context.subject]
-    for member in inventory_of(context).members:
-        names += [program.image for program in programs_of(pod_spec(member.kind, context.get(member.ref("source")).object))]
-    return any(re.search(VPN, name) for name in names)

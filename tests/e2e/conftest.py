@@ -16,11 +16,11 @@ from tests.e2e import durations, programs, selection
 from tests.e2e.case import Case
 from tests.e2e.operating import install_wheel
 from tests.e2e.shared_home import SharedHome, share_of
-from tests.e2e.site import cilium, hardware, policies, roomy_disk, traefik
+from tests.e2e.site import cilium, hardware, policies, roomy_disk, traefik, volsync
 from tests.e2e.site.api_server import ApiServer
 from tests.e2e.site.cluster import K3S, TALOS, Cluster
 from tests.e2e.site.k3s_host import K3sHost
-from tests.e2e.site.network import Site, is_private_network
+from tests.e2e.site.network import COMPUTER, Site, is_private_network
 from tests.e2e.site.talos_machine import TalosMachine
 from tests.homes.conftest import CASES
 from tests.support.loaded_home import LoadedHome
@@ -195,6 +195,17 @@ def enforced_policies(clusters):
 def guest(site):
     """Another machine of the home network, which no allow list names: `guest.call(ask, "GET", url)`."""
     return site.add_machine("guest", "192.168.1.77")
+
+
+@pytest.fixture
+def backups(case, tmp_path):
+    """VolSync on both clusters. Returns the one of K3s."""
+    case.site.computer.start("backups", ["rclone", "serve", "restic", "--config=", f"--addr={COMPUTER}:8001", tmp_path / "backups"])
+    controllers = [volsync.VolSync(cluster) for cluster in case.clusters]
+    yield controllers[0]
+    for controller in controllers:
+        controller.remove()
+    case.site.computer.stop("backups")
 
 
 @pytest.fixture

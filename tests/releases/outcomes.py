@@ -2,6 +2,7 @@
 
 from portkey_migrate.commands.rehearsal.run import ROLLED_BACK, SETTLE_SECONDS
 from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.journal.read import load
 from tests.releases.stories import SOAK
 
@@ -53,5 +54,6 @@ def reasons_against(operator, point):
     ]
     if point.story in RELOCATIONS:
         task, old, new = RELOCATIONS[point.story]
-        apps[0] |= {"machine": new, "fences": [f"pm-fence-task-{task}"]} if states[f"task/{task}"] == "done" else {"machine": old}
+        fence = f"pm-fence-{ReadOnlyJournal(operator.state).transitions(f'task/{task}')[-1].found['own_name']}"
+        apps[0] |= {"machine": new, "fences": [fence]} if states[f"task/{task}"] == "done" else {"machine": old}
     return operator.lab.ask("verdict", request={"apps": apps, "machines": point.story in WITH_MACHINES})["reasons"]

@@ -32,11 +32,12 @@ def with_a_free_machine(search: Search, data: Sequence[LocalData], find_order: C
 
 
 def _ways_to_free(room: Room, machines: Sequence[str], data: Sequence[LocalData]) -> Iterator[list[Destination]]:
-    """The least data first, unless the owner would have to change a selector for it."""
+    """The least data first, unless the owner would have to change a workload for it."""
     on_machines = {machine: [found for found in data if found.machine == machine] for machine in machines}
 
     def cost(machine: str) -> tuple[bool, float]:
-        return any(_allowed(room, [found]) <= {machine} for found in on_machines[machine]), sum(found.size for found in on_machines[machine])
+        needs_a_change = any(found.needs_a_change or _allowed(room, [found]) <= {machine} for found in on_machines[machine])
+        return needs_a_change, sum(found.size for found in on_machines[machine])
 
     for machine in sorted(machines, key=cost):
         freed = room.copy()
@@ -64,7 +65,8 @@ def _destinations(room: Room, leaving: Sequence[LocalData], data: Sequence[Local
         free: Resources = room.k3s.free[machine]
         return machine not in allowed, machine in with_cards, -free.get("ephemeral-storage", 0.0)
 
-    others = sorted((allowed | room.needs.open_machines[0]) - {leaving[0].machine})
+    repelling = frozenset[str]().union(*(found.repelled_by for found in leaving))
+    others = sorted((allowed | room.needs.open_machines[0]) - {leaving[0].machine} - repelling)
     return [Destination(app, "source", machine, claims) for machine in sorted(others, key=drawbacks)]
 
 

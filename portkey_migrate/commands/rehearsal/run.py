@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.commands.rehearsal import lab_sockets, printed_commands, processes, repeated_advance, subjects
 from portkey_migrate.commands.rehearsal.processes import CommandResult, Lab
 from portkey_migrate.commands.session.plan_files import load_plan
-from portkey_migrate.core.cluster.names import own_name
 from portkey_migrate.core.model import API_VERSION, App, Plan
 from portkey_migrate.core.steps import Step
 from portkey_migrate.journal import state_files
+from portkey_migrate.journal.queries import ReadOnlyJournal
 from portkey_migrate.lab import faults
 from portkey_migrate.lab.worlds import catalog as worlds
 from portkey_migrate.moves import kinds, methods
@@ -388,7 +388,8 @@ def _after_relocations(rehearsal: RunningRehearsal, app: str, entries: dict[str,
     """The fences that the app's relocations keep for a rollback. If the subject is one of them, also the machine that has the volumes now."""
     done = (subject for subject, entry in entries.items() if entry.state == "done")
     destinations = {subject: found for subject in done if (found := subjects.destination_of(rehearsal.plan, subject)) and found.app == app}
-    fences = [f"pm-fence-{own_name(subject.replace('/', '-'))}" for subject in destinations]
+    journal = ReadOnlyJournal(rehearsal.state)
+    fences = [f"pm-fence-{journal.transitions(subject)[-1].found['own_name']}" for subject in destinations]
     own = destinations.get(rehearsal.request.subject)
     has_all = own is not None and not own.claims and rehearsal.request.subject not in subjects.moving_subjects(rehearsal.state)
     return {"fences": fences, "machine": own.machine if own is not None and has_all else ""}

@@ -28,7 +28,7 @@ from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.copy.store import CLAIM
-from portkey_migrate.data.relocation.ending import OLD_FOLDER
+from portkey_migrate.data.relocation.ending import OLD_FOLDER, directories_that_stay
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.journal import file, outages, state_files
@@ -294,6 +294,7 @@ class Finisher:
             yield from (Listed(_K3S, "old volume, unless its disk was erased" if machines else "old volume", name) for name in volumes)
         kept = (ref for ref in kept_files(context) if ref not in changes and (ref.system == "target" or not machines))
         yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept)
+        yield from (Listed(_PLACES[side], "directory of a volume that has changed its node", text) for side, text in directories_that_stay(context))
         yield from (Listed(_K3S, _KINDS[CLAIM], _name(ref)) for ref in stores(context, "source"))
         yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):

@@ -86,6 +86,10 @@ FINDINGS: dict[str, Row] = {
     "undefined-kinds": Risk(6, "a kind in a chart that no earlier task is known to define", "kind"),
     "made-earlier": Risk(6, "an object of a chart that an earlier task makes too", None),
     "token-reviews": Loss(6, "logins with the token of a ServiceAccount, while the two apps run on different clusters", "the other app or store"),
+    "other-build": Loss(7, "the build of an image, if the node to which a volume goes has another one under its tag", "image"),
+    "older-build": Risk(7, "another build of an image on the node to which a volume returns", "image"),
+    "path-pattern": Loss(7, "the directory name by which a PVC that is created again finds its data, if it goes to another node", "PVC"),
+    "pull-without-dns": Risk(7, "a DNS server that pulls its image at each start, if its volume goes to another node", "workload"),
 }
 
 

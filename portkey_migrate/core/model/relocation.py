@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -33,10 +33,21 @@ class LocalVolume:
     machine: str
     name: str  # of its PersistentVolume
     manifest: Mapping[str, Any]  # of the same: its labels, annotations and `spec`
+    home: str = ""  # of a rollback: the machine to which it returns
+    old_files: Mapping[str, Any] | None = None  # of a rollback without a copy: the same for the directory that it gets there
 
     @property
     def label(self) -> str:
         return f"{self.namespace}/{self.claim}"
+
+
+@dataclass(frozen=True)
+class BackupCache:
+    """The cache of a ReplicationSource of VolSync. Its mover mounts that cache together with the claim that it backs up."""
+
+    namespace: str
+    source: str  # the name of the ReplicationSource
+    claim: str
 
 
 @dataclass(frozen=True)
@@ -54,13 +65,24 @@ class Page:
 
 @dataclass(frozen=True)
 class Relocation:
-    """The inventory of a relocation."""
+    """The inventory of a relocation. A rollback is a relocation too, and has its own."""
 
     destination: Destination
     own_name: str  # ends the names of the objects that it creates
     volumes: tuple[LocalVolume, ...] = ()  # those that are not on the destination yet
     workloads: tuple[str, ...] = ()  # "KIND/namespace/name" of those that mount one of them, and that run all the time
     pages: tuple[Page, ...] = ()
+    turn: int = 0  # counts the relocations of its task, also those that lead back. 0: of release 0.4.0
+    backup_caches: tuple[BackupCache, ...] = ()
+    serves_dns: bool = False
+
+    @property
+    def is_rollback(self) -> bool:
+        return any(volume.home for volume in self.volumes)
+
+    @property
+    def copied(self) -> tuple[LocalVolume, ...]:
+        return tuple(volume for volume in self.volumes if volume.old_files is None)
 
     @property
     def side(self) -> Side:
@@ -74,6 +96,19 @@ class Relocation:
     def origins(self) -> tuple[str, ...]:
         """The machines that had the volumes."""
         return tuple(sorted({volume.machine for volume in self.volumes}))
+
+    @property
+    def machines(self) -> tuple[str, ...]:
+        """The machines that get the volumes. Only a rollback can have several."""
+        return tuple(sorted({*map(self.machine_for, self.volumes)}))
+
+    def machine_for(self, volume: LocalVolume) -> str:
+        return volume.home or self.destination.machine
+
+    def machine_with(self, namespace: str, claims: Collection[str]) -> str:
+        """The machine to which a Pod with these claims goes; "" if it has none of the volumes."""
+        mounted = (volume for volume in self.volumes if volume.namespace == namespace and volume.claim in claims)
+        return next(map(self.machine_for, mounted), "")
 
     @property
     def workload_refs(self) -> list[Ref]:

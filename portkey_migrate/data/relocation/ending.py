@@ -5,33 +5,54 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.model import Ref, value_at
-from portkey_migrate.core.model.relocation import Relocation
-from portkey_migrate.data.relocation.folders import VOLUME, Folder, RemoveFolder
-from portkey_migrate.data.volumes.claims import POLICY
+from portkey_migrate.core.model import Ref
+from portkey_migrate.data.relocation.cleanup import DropOwnVolume, RemoveFolder
+from portkey_migrate.data.relocation.discovery import relocations_of_task
+from portkey_migrate.data.relocation.folders import Folder, path_on_node
+from portkey_migrate.systems.kube.volume_place import place_of
 
 #: In place of a kind. The name of such a `Ref` is CLAIM/VOLUME: our claim, and the PersistentVolume of the app.
 OLD_FOLDER = "old-folder"
 
 
 def left_by_relocations(context: Context) -> Iterator[Ref]:
-    """They follow the removal of the namespaces. Where K3s has ended, its folders have ended with its disks or stay on them."""
-    for name in context.plan.tasks:
-        subject = f"task/{name}"
-        relocation = context.migration.recorded(subject) if context.migration.reached(subject, "done") else None
-        if isinstance(relocation, Relocation) and relocation.side in context.sides:
-            for volume in relocation.volumes:
-                yield from _of_volume(Folder(relocation, volume, "old"), context)
+    """They follow the removal of the namespaces."""
+    spare = _spare_volumes(context)
+    yield from spare
+    for old in _old_folders(context):
+        removal = RemoveFolder.of(old)
+        if context.exists(removal.ref(context)) and not _why_it_stays(old, spare, context):
+            yield Ref(old.relocation.side, OLD_FOLDER, old.claim.namespace, f"{old.claim.name}/{old.volume.name}")
 
 
-def _of_volume(old: Folder, context: Context) -> Iterator[Ref]:
-    side = old.relocation.side
-    removal = RemoveFolder.of(old)
-    if context.exists(removal.ref(context)) and context.exists(Ref(side, "Node", "", old.machine)) and not removal.why_it_stays(context):
-        yield Ref(side, OLD_FOLDER, old.claim.namespace, f"{old.claim.name}/{old.volume.name}")
-    of_new_folder = RemoveFolder.of(old.other).ref(context)
-    if value_at(context.get(of_new_folder).object, POLICY) == "Retain":
-        yield Ref(side, VOLUME, "", of_new_folder.name)
+def directories_that_stay(context: Context) -> Iterator[tuple[str, str]]:
+    """The cluster of each directory that `finish` keeps, with a description. A new one stays if a rollback has gone without its files."""
+    spare = _spare_volumes(context)
+    for old in _old_folders(context):
+        for folder, why in ((old, _why_it_stays(old, spare, context)), (old.other, "no PVC uses it, and it may be the last copy")):
+            own = RemoveFolder.of(folder).ref(context)
+            if why and own not in spare and (volume := context.get(own).object) is not None:
+                yield own.system, f"PV {own.name} for {path_on_node(place_of(volume))}: {why}"
+
+
+def _old_folders(context: Context) -> Iterator[Folder]:
+    """Where K3s has ended, its folders have ended with its disks or stay on them."""
+    for name, task in context.plan.tasks.items():
+        for relocation in relocations_of_task(f"task/{name}", context) if task.destination is not None else ():
+            if relocation.side in context.sides and not relocation.is_rollback:
+                yield from (Folder(relocation, volume, "old") for volume in relocation.volumes)
+
+
+def _spare_volumes(context: Context) -> list[Ref]:
+    """Ours for the new folders that another volume leads to."""
+    drops = [DropOwnVolume.of(old.other) for old in _old_folders(context)]
+    return [drop.ref(context) for drop in drops if not drop.reason_to_leave(context)]
+
+
+def _why_it_stays(old: Folder, spare: list[Ref], context: Context) -> str:
+    if not context.exists(Ref(old.relocation.side, "Node", "", old.machine)):
+        return "its Node was deleted"
+    return RemoveFolder.of(old).why_it_stays(context, [ref.name for ref in spare])
 
 
 def removal_of(ref: Ref) -> RemoveFolder:

@@ -7,16 +7,16 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import field, replace
 from typing import Any, ClassVar, Literal, NamedTuple
 
 from portkey_migrate.apps.workloads.pod_security import ENFORCE
-from portkey_migrate.core.cluster.context import RETRY_AFTER, Context
+from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, own_name
 from portkey_migrate.core.errors import Blocked
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side, escape_key, flatten, value_at
 from portkey_migrate.core.model.relocation import FOLDER_CLAIM, LocalVolume, Relocation
-from portkey_migrate.core.model.results import LEFTOVER, CheckResult, not_yet, ok, warn
+from portkey_migrate.core.model.results import CheckResult, not_yet
 from portkey_migrate.core.steps import OnRollback, Step
 from portkey_migrate.data.relocation.discovery import relocation_of
 from portkey_migrate.data.volumes.claims import CLAIM, POLICY
@@ -28,7 +28,6 @@ Age = Literal["old", "new"]
 VOLUME = "PersistentVolume"
 #: How the annotations of a volume begin that tell its provisioner where its folder is.
 OF_PROVISIONER = ("pv.kubernetes.io/provisioned-by", "local.path.provisioner/")
-_TO_BE_REMOVED = 120.0  # seconds for the Pod of the provisioner
 
 
 class Folder(NamedTuple):
@@ -44,7 +43,7 @@ class Folder(NamedTuple):
 
     @property
     def machine(self) -> str:
-        return self.volume.machine if self.age == "old" else self.relocation.destination.machine
+        return self.volume.machine if self.age == "old" else self.relocation.machine_for(self.volume)
 
     @property
     def claim(self) -> Ref:
@@ -60,9 +59,13 @@ class Folder(NamedTuple):
         name = value_at(context.get(self.claim).object, "spec.volumeName")
         return context.get(Ref(self.relocation.side, VOLUME, "", name)).object if name else None
 
+    def manifest(self, context: Context) -> Object | None:
+        """Of a PersistentVolume that leads here; None while the new folder does not exist."""
+        return self.volume.manifest if self.age == "old" else self.volume.old_files or self.own_volume(context)
+
     def place(self, context: Context) -> str:
         """MACHINE:PATH; "" while the new folder does not exist."""
-        return place_of(self.volume.manifest if self.age == "old" else self.own_volume(context))
+        return place_of(self.manifest(context))
 
     def is_in_use(self, context: Context) -> bool:
         """Whether the app's volume leads here. The cluster says that, so an outdated journal cannot make a copy go the wrong way."""
@@ -79,20 +82,23 @@ def old_volume_of(relocation: Relocation, volume: LocalVolume) -> str:
     return f"pm-old-{hashlib.sha256(f'{relocation.own_name} {volume.label}'.encode()).hexdigest()[:16]}"
 
 
-def has_to_return(context: Context) -> bool:
-    """Whether a rollback has to stop the app."""
-    relocation = relocation_of(context)
-    return not all(Folder(relocation, volume, "old").is_in_use(context) for volume in relocation.volumes)
+def has_its_volume(relocation: Relocation, volume: LocalVolume, context: Context) -> bool:
+    """Whether the claim is still the one that was recorded. One that is created again gets another PersistentVolume."""
+    claim = context.get(Ref(relocation.side, CLAIM, volume.namespace, volume.claim))
+    return not claim.deleting and value_at(claim.object, "spec.volumeName") == volume.name
+
+
+def path_on_node(place: str) -> str:
+    """MACHINE:PATH in the words of a message."""
+    machine, _, path = place.partition(":")
+    return f"{path} on node {machine}"
 
 
 class OfRelocation(Step):
-    """A step of a relocation. A rollback has those that follow a step which was attempted, and each of them looks whether it is needed."""
+    """A step of a relocation."""
 
     verbs: ClassVar[tuple[str, ...]] = ()  # `MakeOwnNamespace` names the calls of all
-    follows: str
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return self.follows in recorded_changes
+    follows: str = field(default="", kw_only=True)  # only the rollbacks of release 0.4.0 have stored one
 
 
 class OfFolder(OfRelocation):
@@ -115,6 +121,7 @@ _CALLS = {
     ("get", "create", "patch", "delete"): ("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"),
     ("get", "list", "annotate"): ("Deployment", "StatefulSet"),
     ("get", "list"): ("Node", "StorageClass"),
+    ("list",): ("Service",),
     ("get-log",): ("Pod",),
 }
 
@@ -124,6 +131,7 @@ class MakeOwnNamespace(Step):
 
     kind = "relocation-namespace"
     name_format = "{kind}:{side}/{namespace}"
+    verbs = ("get", "create")
     side: Side
     namespace: str
 
@@ -216,72 +224,3 @@ class RetainNewFolder(OfFolder):
         if not place_of(observed.object).startswith(f"{self.folder(context).machine}:"):
             raise Blocked(f"claim {self.namespace}/{self.claim} has no new folder on {self.folder(context).machine} yet")
         return {POLICY: "Retain", MADE_BY_FIELD: context.key}
-
-
-class RemoveFolder(Step):
-    """Lets the provisioner delete a folder whose claim of ours is gone, unless that could be the last one of the app's volume."""
-
-    kind = "remove-folder"
-    name_format = "{kind}:{volume_of_app}"
-    verbs = ("get", "patch")
-    timeout = 2 * _TO_BE_REMOVED
-    on_rollback = OnRollback.NOTHING
-    side: Side
-    own_namespace: str
-    own_claim: str
-    volume_of_app: str
-    follows: str = ""
-
-    @classmethod
-    def of(cls, folder: Folder, follows: str = "") -> RemoveFolder:
-        return cls(folder.relocation.side, folder.claim.namespace, folder.claim.name, folder.volume.name, follows)
-
-    @property
-    def batch(self) -> str:
-        return self.kind
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return self.follows in recorded_changes
-
-    def ref(self, context: Context) -> Ref:
-        """An earlier attempt can have left a volume on a machine that was off, so the newest one counts."""
-        reserved = [volume for volume in context.list(self.side, VOLUME) if self._is_reserved(volume)]
-        newest = max(reserved, key=lambda volume: volume["metadata"].get("creationTimestamp", ""), default=None)
-        return Ref(self.side, VOLUME, "", newest["metadata"]["name"] if newest else f"of-{self.own_claim}")
-
-    def possible_calls(self, context: Context) -> list[tuple[str, Ref]]:
-        return []
-
-    def _is_reserved(self, volume: Object) -> bool:
-        return (value_at(volume, "spec.claimRef.namespace"), value_at(volume, "spec.claimRef.name")) == (self.own_namespace, self.own_claim)
-
-    def desired(self, observed: Observation, context: Context) -> Fields | None:
-        return None if observed.object is None else {POLICY: "Delete"}
-
-    def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
-        """The provisioner deletes the volume after its folder."""
-        seen = context.get(ref)
-        is_removed = attempted and (seen.object is None or seen.deleting)
-        return Observation({"spec": {"persistentVolumeReclaimPolicy": "Delete"}}) if is_removed else seen
-
-    def why_it_stays(self, context: Context) -> str:
-        """Empty if the folder can go."""
-        place = place_of(context.get(self.ref(context)).object)
-        in_use = place_of(context.get(Ref(self.side, VOLUME, "", self.volume_of_app)).object)
-        if not place or in_use not in ("", place):
-            return ""
-        return f"the folder {place} stays, because volume {self.volume_of_app} {'leads to it' if in_use else 'is gone'}"
-
-    def reason_to_leave(self, context: Context) -> str:
-        return self.why_it_stays(context)
-
-    def verify(self, change: Change, context: Context) -> CheckResult:
-        seen = context.get(change.ref)
-        if seen.object is None or seen.deleting:
-            return ok("the folder is removed")
-        place = place_of(seen.object)
-        if context.seconds_since(f"began:{self.name}") > _TO_BE_REMOVED:
-            return warn(f"the provisioner has not removed the folder {place} of volume {change.ref.name}", **{LEFTOVER: place})
-        return not_yet(
-            f"the folder on {place.partition(':')[0]} is being removed", replace(change.ref, name=""), "the provisioner", **{RETRY_AFTER: 5.0}
-        )

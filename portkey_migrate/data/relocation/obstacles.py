@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from portkey_migrate.apps.assignment.objects import labels_of
 from portkey_migrate.apps.nodes.machine_data import Lister, data_folders
+from portkey_migrate.apps.nodes.on_talos import HOSTNAME
 from portkey_migrate.apps.nodes.placement import device_of
 from portkey_migrate.apps.storage.folder_access import FolderAccesses
 from portkey_migrate.core.cluster.drained_pods import controller_of
+from portkey_migrate.core.cluster.selectors import selects_labels
+from portkey_migrate.core.cluster.workloads import containers_of
 from portkey_migrate.core.model import value_at
 from portkey_migrate.data.volumes.new_volumes import creates_new_volumes
 from portkey_migrate.data.volumes.separate_copies import is_agent_above
@@ -33,7 +37,7 @@ class OneCluster(NamedTuple):
 
 def why_volume_stays(volume: Object, classes: Collection[Object], accesses: FolderAccesses) -> str:
     """The rest of a sentence about a claim; "" if a provisioner can give its PersistentVolume a folder on another machine."""
-    storage_class = next((found for found in classes if found["metadata"]["name"] == volume["spec"].get("storageClassName")), None)
+    storage_class = _class_of(volume, classes)
     if not place_of(volume):
         return "is no folder on one machine"
     if storage_class is None or value_at(volume, _PROVISIONED_BY) != storage_class["provisioner"] or not creates_new_volumes(storage_class):
@@ -43,6 +47,36 @@ def why_volume_stays(volume: Object, classes: Collection[Object], accesses: Fold
     own = accesses.of_volume(volume)
     others = (other for other in accesses.beside(own) if not is_agent_above(other, own))
     return next((f"has the same files as {other.what}, which would stay with the old folder" for other in others), "")
+
+
+def reused_path_pattern(volume: Object, classes: Collection[Object]) -> str:
+    """The `pathPattern` of local-path, if it gives a claim that is created again the directory of the deleted one; "" if not."""
+    pattern = str(value_at(_class_of(volume, classes), "parameters.pathPattern") or "")
+    return "" if ".PVName" in pattern else pattern
+
+
+def _class_of(volume: Object, classes: Collection[Object]) -> Object | None:
+    return next((found for found in classes if found["metadata"]["name"] == volume["spec"].get("storageClassName")), None)
+
+
+def repel_each_other(pod: Object, other: Object) -> bool:
+    """Whether a required anti-affinity of either Pod keeps the two on different nodes."""
+    return _repels(pod, other) or _repels(other, pod)
+
+
+def _repels(pod: Object, other: Object) -> bool:
+    """A term that selects only some namespaces by their labels is left to the scheduler."""
+    for term in value_at(pod, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution") or ():
+        own = () if "namespaceSelector" in term else (pod["metadata"]["namespace"],)
+        has_namespace = term.get("namespaceSelector") == {} or other["metadata"]["namespace"] in (term.get("namespaces") or own)
+        if has_namespace and term.get("topologyKey") == HOSTNAME and selects_labels(term.get("labelSelector"), labels_of(other)):
+            return True
+    return False
+
+
+def pulls_at_each_start(spec: Object) -> bool:
+    """With `Always`, the kubelet asks the registry also for an image that it has."""
+    return any(container.get("imagePullPolicy") == "Always" for container in containers_of(spec))
 
 
 def why_pod_stays(pod: Object) -> str:

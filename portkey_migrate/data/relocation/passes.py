@@ -11,15 +11,14 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.cluster.own_pods import COPY_IMAGE, helper_image
 from portkey_migrate.core.model import Change, Fields, Observation, Ref, Side
-from portkey_migrate.core.model.results import CheckResult, block, ok
+from portkey_migrate.core.model.results import CheckResult, block
 from portkey_migrate.core.sizes import mebibytes
 from portkey_migrate.core.steps import Step
-from portkey_migrate.data.copy.copies import COPY_ANYWAY, LAST, Pass
+from portkey_migrate.data.copy.copies import LAST, Pass
 from portkey_migrate.data.copy.steps import CopyVolume, EndCopy
 from portkey_migrate.data.relocation.discovery import relocation_of
 from portkey_migrate.data.relocation.folders import Age, Folder
 from portkey_migrate.data.volumes.claims import CLAIM
-from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 def pass_into(folder: Folder, name: str) -> Pass:
@@ -39,7 +38,7 @@ class _BetweenFolders(Step):
     receiver_namespace: str = ""
     volume: str = ""  # NAMESPACE/NAME of the app's claim
     into: Age = "new"
-    follows: str = ""
+    follows: str = ""  # only the rollbacks of release 0.4.0 have stored one, and have the passes into the old folder
 
     @property
     def label(self) -> str:
@@ -50,23 +49,20 @@ class _BetweenFolders(Step):
         return Pass(self.namespace, self.claim, self.sender, self.copy, self.receiver_namespace, self.within)
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return self.follows in recorded_changes
+        return False
 
     def possible_calls(self, context: Context) -> Sequence[tuple[str, Ref]]:
         return ()
 
 
-def between_folders(step: type[CopyIntoFolder | EndCopyIntoFolder], folder: Folder, name: str, follows: str = "") -> Step:
+def between_folders(step: type[CopyIntoFolder | EndCopyIntoFolder], folder: Folder, name: str) -> Step:
     """The step for one pass into a folder."""
     copy = pass_into(folder, name)
-    volume = folder.volume.label
-    return step(
-        copy.namespace, copy.claim, "source", name, within=copy.within, receiver_namespace=copy.trial, volume=volume, into=folder.age, follows=follows
-    )
+    return step(copy.namespace, copy.claim, "source", name, within=copy.within, receiver_namespace=copy.trial, volume=folder.volume.label)
 
 
 class CopyIntoFolder(_BetweenFolders, CopyVolume):
-    """One pass into the folder that the app does not use. A copy back keeps nothing, because the new folder stays whole until it has ended."""
+    """One pass into the new folder."""
 
     kind = "copy-into-folder"
     name_format = "copy-{copy}:{into}/{volume}"
@@ -86,31 +82,20 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
         return {MADE_BY_FIELD: context.key}
 
     def reason_to_leave(self, context: Context) -> str:
-        if self._folder(context).is_in_use(context):
-            return "the app has this folder already"
-        return "left to the last pass" if self.copy != LAST and context.migration.is_down() else ""
+        return "the app has this folder already" if self._folder(context).is_in_use(context) else ""
 
     def sent_only(self, context: Context) -> Fields:
         folder = self._folder(context)
-        request = {"pass": "last", "seal": True} if self.copy == LAST else {"pass": "early"}
+        request: dict[str, Any] = {"pass": "last", "seal": True} if self.copy == LAST else {"pass": "early"}
+        if self.copy == LAST and folder.relocation.turn:  # the Pods of release 0.4.0 do not know this field
+            request["passes_mark_on"] = True  # the rollback of the app's move looks for it
         return {
             "image": helper_image(context, COPY_IMAGE),
             "source": on_nodes([folder.other.machine]),
             "target": on_nodes([folder.machine]),
-            "request": {**request, **self._options(context)},
+            "request": request,
             "reminds": self._is_unheard(context),
         }
-
-    def _options(self, context: Context) -> dict[str, Any]:
-        """The mark keeps a copy back from a folder that has lost its files. In a downtime, it also saves reading the unchanged ones."""
-        if self.into == "new":
-            return {"mark": context.key} if self.copy == LAST else {}
-        filling = f"copy-{LAST}:new/{self.volume}"
-        change = context.changes.get(filling)
-        witnesses = (context.results.get(filling) or ok()).values.get("witnesses", "")
-        first = context.results.get(f"copy-first:old/{self.volume}")
-        has_checksums = self.copy != LAST or (first is not None and "seconds" in first.values)
-        return {"expect": (change.after or {})[MADE_BY_FIELD] if change else "", "witnesses": witnesses, "since_mark": not has_checksums}
 
     def rollback(self, change: Change, context: Context) -> tuple[Change, ...]:
         return ()  # `EndCopyIntoFolder` removes all helpers
@@ -119,21 +104,14 @@ class CopyIntoFolder(_BetweenFolders, CopyVolume):
         line = status["line"]
         if self.copy == LAST and not line.get("sha256"):
             return block("the pass has ended without a comparison of all files")
-        if "lost_acl" in line and self.into == "new":
+        if "lost_acl" in line:
             return block(status["warning"], "name a machine whose disk can store them")
         text = f"{line['entries']} files and folders, {mebibytes(line['bytes'])}, {mebibytes(line.get('sent_bytes', 0))} sent"
-        values = {name: line[name] for name in ("sha256", "seconds", "witnesses") if line.get(name) is not None}
+        values = {name: line[name] for name in ("sha256", "seconds") if line.get(name) is not None}
         return CheckResult("warn" if status["warning"] else "ok", values, ". ".join(filter(None, (text, status["warning"]))))
 
     def _remedy(self, reason: str, change: Change, context: Context) -> str:
-        folder = self._folder(context)
-        if reason == "no-room":
-            return f". Free some room on {folder.machine}"
-        if reason not in ("source-is-empty", "other-volume"):
-            return ""
-        confirmation = f"{COPY_ANYWAY}={(change.after or {})[MADE_BY_FIELD]}"
-        command = KUBECTL.line(context, self.within, self.namespace, "annotate", "--overwrite", "pvc", self.claim, confirmation)
-        return f". If the folder on {folder.other.machine} is as it should be, confirm it: {command}"
+        return f". Free some disk space on {self._folder(context).machine}" if reason == "no-room" else ""
 
 
 class EndCopyIntoFolder(_BetweenFolders, EndCopy):

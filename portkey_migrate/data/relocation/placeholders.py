@@ -12,15 +12,18 @@ from portkey_migrate.apps.storage.helper_starts import LONGEST_PULL
 from portkey_migrate.apps.workloads.placeholder_pods import label_of, placeholder_spec
 from portkey_migrate.apps.workloads.placeholders import LABEL_FIELD, LASTING, MakePlaceholder, has_its_images, problem_of, waiting
 from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.cluster.workloads import pod_spec, pod_template_labels, wanted_pods
+from portkey_migrate.core.cluster.workloads import containers_of, pod_spec, pod_template_labels, wanted_pods
+from portkey_migrate.core.findings import report
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Change, Fields, Ref, value_at
-from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult, block, ok, warn
+from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.text import listed
-from portkey_migrate.data.relocation.discovery import relocation_of
+from portkey_migrate.data.relocation.discovery import machines_of_workload, relocation_of
+from portkey_migrate.systems.kube.clients import KUBECTL
 
 
 class TryOnDestination(MakePlaceholder):
-    """Creates the placeholder of one workload on the destination, and waits until that has its images."""
+    """Creates the placeholder of one workload on a destination, and waits until that has its images. `replica` counts the destinations."""
 
     kind = "placeholder-on-destination"
     timeout = LONGEST_PULL
@@ -28,11 +31,14 @@ class TryOnDestination(MakePlaceholder):
     def _workload(self) -> Ref:
         return Ref(self.side, self.workload, self.namespace, self.member)
 
+    def _machine(self, context: Context) -> str:
+        return relocation_of(context).machines[self.replica]
+
     def _candidates(self, context: Context) -> Iterator[Fields]:
         workload = context.get(self._workload()).object
         if workload is None:
             return
-        machine = relocation_of(context).destination.machine
+        machine = self._machine(context)
         label = label_of(self.workload, self.member)
         spec = placeholder_spec(pod_spec(self.workload, workload), (), {label: pod_template_labels(self.workload, workload)})
         name_on_node = value_at(context.get(Ref(self.side, "Node", "", machine)).object, "metadata.labels") or {}
@@ -41,25 +47,45 @@ class TryOnDestination(MakePlaceholder):
         yield {LABEL_FIELD: label, **placed({**spec, **life}, {})}
 
     def reason_to_leave(self, context: Context) -> str:
-        return "" if wanted_pods(context.get(self._workload()).object or {}) else "it has no replicas"
+        workload = context.get(self._workload()).object or {}
+        if not wanted_pods(workload):
+            return "it has no replicas"
+        return "" if self._machine(context) in machines_of_workload(relocation_of(context), self._workload(), workload) else "no Pod goes there"
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         pod = context.get(change.ref).object if change.after is not None else None
         if pod is None:
             return super().verify(change, context)
         name = f"{self.workload} {self.member}"
-        machine = relocation_of(context).destination.machine
+        machine = self._machine(context)
         if has_its_images(pod):
             return self._compare_builds(pod, machine, context)
         problem = problem_of(pod, change.ref, context)
         if problem and context.seconds_since(f"problem of {pod['metadata']['uid']}") > LASTING:
-            return block(f"{machine} cannot run a Pod of {name}: {problem}", "remove that cause, or name another machine as `to` of the task")
+            fix = "remove that cause" if context.rolling_back else "remove that cause, or name another node as `to` of the task"
+            return block(f"{machine} cannot run a Pod of {name}: {problem}", fix)
         return waiting(change.ref, problem or f"{machine} pulls the images of {name}")
 
     def _compare_builds(self, pod: Mapping[str, Any], machine: str, context: Context) -> CheckResult:
-        running = digests_of(context.pods(self._workload()))
+        """A placeholder has the init containers too. Old files need no particular build: the one that has written them may be gone."""
+        relocation = relocation_of(context)
+        running = digests_of(context.pods(self._workload())) if relocation.copied else {}
         others = sorted(image for image, digest in digests_of([pod]).items() if running.get(image, digest) != digest)
         if not others:
             return ok(f"{machine} has the images")
-        what = f"{machine} has another build of {listed(others)} than the one that runs, and the app starts with that"
-        return warn(what, "to keep the build, name its digest in the workload", **{FOR_THE_QUESTION: f"Warning: {what}."})
+        what = f"{machine} has another build of {listed(others)} than the one that runs"
+        fix = self._pinning({image: f"{image.partition('@')[0]}@{running[image]}" for image in others}, context)
+        if relocation.is_rollback:
+            return report(context, "older-build", others, f"{what}. An older build may refuse the data, or damage it", fix, is_certain=True)
+        return report(context, "other-build", others, f"{what}, so the task would upgrade the app", fix)
+
+    def _pinning(self, pinned: Mapping[str, str], context: Context) -> list[Fix]:
+        """`migrate` cannot set the digests itself: GitOps is not paused, and would restart the app with the tag."""
+        spec = pod_spec(self.workload, context.get(self._workload()).object)
+        settings = [f"{container['name']}={pinned[container['image']]}" for container in containers_of(spec) if container["image"] in pinned]
+        command = KUBECTL.line(context, self.side, self.namespace, "set", "image", f"{self.workload.lower()}/{self.member}", *settings)
+        return [
+            FileEdit(f"give {self.member} the digest that runs, in Git or in its Helm values, and deploy that:"),
+            *(FileEdit(to_copy=f"image: {image}") for image in pinned.values()),
+            Fix("if neither deploys it", command),
+        ]

@@ -5,7 +5,7 @@ The fence refuses their replacements meanwhile. No workload is scaled, so GitOps
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from portkey_migrate.apps.fence import LabelFence, MakeFencePolicy, ReleaseFence
@@ -16,14 +16,13 @@ from portkey_migrate.core.cluster.names import MARK_FIELD
 from portkey_migrate.core.cluster.workloads import wanted_pods
 from portkey_migrate.core.errors import LogExcerpt
 from portkey_migrate.core.model import AppInventory, Change, Fields, Member, Observation, Ref, Volume
-from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok
+from portkey_migrate.core.model.results import SEND_AGAIN, CheckResult, block, not_yet, ok, warn
 from portkey_migrate.core.steps import OnRollback, PodStart, Retry
 from portkey_migrate.core.text import count, listed
 from portkey_migrate.data.relocation.discovery import relocation_of, users_of
-from portkey_migrate.data.relocation.folders import OfRelocation, has_to_return
+from portkey_migrate.data.relocation.folders import OfRelocation
 from portkey_migrate.systems.kube import claim_users
 
-_STAYS = "the app has its old folders"
 _TO_FIND_A_NODE = 30.0  # seconds
 
 # ---- the fence ----
@@ -50,25 +49,14 @@ class SwitchFence(LabelFence):
     """Closes or opens the fence. The label of the first of these steps is removed again by its undo."""
 
     kind = "switch-fence"
-    follows: str = ""
+    follows: str = ""  # as in `OfRelocation`
 
     @property
     def effect(self) -> str:
         return ""
 
-    @property
-    def takes_back(self) -> str:
-        """A closed fence gets no request, so nothing else would stop a late one that opens it while the files are copied back."""
-        return f"{replace(self, on=False).name}#2" if self.on else ""
-
-    def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
-        return self.follows in recorded_changes
-
     def sent_only(self, context: Context) -> Fields:
         return {}
-
-    def reason_to_leave(self, context: Context) -> str:
-        return _STAYS if self.on and context.rolling_back and not has_to_return(context) else ""
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         is_removed = not any((change.after or {}).values())
@@ -87,6 +75,7 @@ class EndUsers(OfRelocation):
     retry = Retry.IN_PARTS
     on_rollback = OnRollback.NOTHING
     namespace: str
+    only_waits: bool = False  # for the Pods that were deleted before: they still write, and are replaced as soon as the fence opens
 
     @property
     def effect(self) -> str:
@@ -106,17 +95,14 @@ class EndUsers(OfRelocation):
         return Ref(relocation.side, claim_users.KIND, self.namespace, ",".join(relocation.claims_in(self.namespace)))
 
     def desired(self, observed: Observation, context: Context) -> Fields:
-        return {} if self.reason_to_leave(context) else {claim_users.RUNNING: []}
-
-    def reason_to_leave(self, context: Context) -> str:
-        return _STAYS if context.rolling_back and not has_to_return(context) else ""
+        return {} if self.only_waits else {claim_users.RUNNING: []}
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         pods = [pod for pod in users_of(context) if pod["metadata"]["namespace"] == self.namespace]
-        if stays := self.reason_to_leave(context):  # a deleted Pod still writes, and is replaced as soon as the fence opens
+        if self.only_waits:
             pods = [pod for pod in pods if "deletionTimestamp" in pod["metadata"] and context.migration.is_down()]
         if not pods:
-            return ok(stays or "all Pods have ended")
+            return ok("no Pod is ending" if self.only_waits else "all Pods have ended")
         is_new = any("deletionTimestamp" not in pod["metadata"] for pod in pods)
         what = f"{count(len(pods), 'Pod has', 'Pods have')} not ended"
         result = not_yet(what, Ref(change.ref.system, "Pod", self.namespace, ""), "Pods to end", **{SEND_AGAIN: is_new})
@@ -134,6 +120,7 @@ class RestartWorkload(OfRelocation):
     workload: str  # its kind
     namespace: str
     member: str
+    waits: bool = True  # False: the operator has given up a rollback, which has to end also if the app does not start
 
     @property
     def effect(self) -> str:
@@ -160,6 +147,8 @@ class RestartWorkload(OfRelocation):
             nodes = sorted({pod["spec"]["nodeName"] for pod in ready})
             return ok(f"{len(ready)} of {wanted} Pods ready on {listed(nodes)}" if ready else "it has no replicas")
         why, looks = explain(context, change.ref, pods)
+        if not self.waits:
+            return warn(f"{len(ready)} of {wanted} Pods are ready so far{f': {why}' if why else ''}", looks)
         if not context.rolling_back and _is_hopeless(context):
             return block(f"the app cannot start: {why}", looks)
         what = f"{len(ready)} of {wanted} Pods ready{f': {why}' if why else ''}"

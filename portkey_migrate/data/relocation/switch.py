@@ -32,6 +32,11 @@ class SwitchVolume(OfFolder):
     def batch(self) -> str:
         return self.kind
 
+    @property
+    def required_checks(self) -> tuple[str, ...]:
+        """The provisioner deletes the folder of a volume whose claim is gone."""
+        return ("claims-keep-their-volumes",)
+
     def ref(self, context: Context) -> Ref:
         return replace(self.folder(context).volume_of_app, kind=volume_place.KIND)
 
@@ -55,7 +60,7 @@ def _manifest(folder: Folder, context: Context) -> Mapping[str, Any]:
     original = folder.volume.manifest
     if folder.age == "old":
         return original
-    made = folder.own_volume(context)
+    made = folder.manifest(context)
     if made is None:
         raise Blocked(f"the new folder of claim {folder.volume.label} does not exist yet")
     kind = "local" if "local" in original["spec"] else "hostPath"

@@ -1,6 +1,18 @@
 # Allowed differences between two simulations: one object and one field each, with the reason. There are no wildcards. K stands for the key in our
 # names. The crash suite fails if an entry is not needed, unless it has `of`. `of: node`: it occurs when a node returns to K3s. `of: data`: it is allowed for
-# the image and the backup source of any app, written as DATA.
+# the image and the backup source of any app, written as DATA. `of: relocation`: it occurs when a volume returns to its node.
+- object: RETURNED-VOLUME
+  field: spec.local.path
+  of: relocation
+  reason: the rollback has copied the files into a new directory
+- object: RETURNED-VOLUME
+  field: spec.hostPath.path
+  of: relocation
+  reason: the rollback has copied the files into a new directory
+- object: OLD-FILES
+  field: ""
+  of: relocation
+  reason: the directory from before the relocation is kept on purpose and reported as kept
 - object: DATA
   field: snapshots[K-t0]
   of: data

@@ -52,6 +52,8 @@ _TIME = re.compile(r"(Timestamp|Time|At|-at)$")
 _KEY = re.compile(r"\bpm-[0-9a-f]{4,}-\d+\b")
 #: What allowed.yaml calls the data of any app: its image and the source of its backups.
 _DATA, _IS_DATA = "DATA", re.compile(r"(ceph/Image/ceph-blockpool|source/ReplicationSource)/[^/]+/[^/]+$")
+#: What it calls a volume that the rollback of a relocation has copied, and the one that leads to the directory from before that relocation.
+_RETURNED, _OLD_FILES = "RETURNED-VOLUME", "OLD-FILES"
 #: Commits of the simulated repository depend on its content alone, so they stay.
 
 
@@ -234,7 +236,7 @@ def differences(before: Simulation | Normal, after: Simulation | Normal) -> list
     out: list[dict[str, Any]] = []
 
     def differs(name: str, field: str, old: Any, new: Any) -> None:
-        reason = reasons.get((name, field)) or (reasons.get((_DATA, field)) if _IS_DATA.match(name) else None)
+        reason = reasons.get((name, field)) or reasons.get((_general_name(name, new), field))
         out.append({"object": name, "field": field, "before": old, "after": new, "allowed_by": reason})
 
     for name in sorted({*fields_before, *fields_after}):
@@ -247,6 +249,15 @@ def differences(before: Simulation | Normal, after: Simulation | Normal) -> list
                 secret = name.split("/")[1] == "Secret" and field.startswith("data.")
                 differs(name, field, _hashed(old) if secret else old, _hashed(new) if secret else new)
     return out
+
+
+def _general_name(name: str, new_value: Any) -> str:
+    """The name that allowed.yaml has for all objects of a sort; "" if it has none."""
+    if "/PersistentVolume/pm-old-" in name and new_value == "there":
+        return _OLD_FILES
+    if "/PersistentVolume/" in name and re.search(r"_pm-new-task\d+-", str(new_value)):
+        return _RETURNED
+    return _DATA if _IS_DATA.match(name) else ""
 
 
 def _hashed(value: Any) -> str | None:

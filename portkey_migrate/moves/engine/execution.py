@@ -142,7 +142,7 @@ class Execution:
     def refuse_while_others_unfinished(self, subject: Subject, goal: str = "") -> None:
         """Refuses to advance while users of another app are down, and to begin a cutover while any other move is unfinished, except a commit."""
         moves = unfinished(self.subjects)
-        other_moves = [move for move in moves if move.subject.id not in self._moving and not move.is_commit]
+        other_moves = [move for move in moves if move.subject.id not in self._moving and move.holds_up(subject)]
         down = outages.is_down(self.subjects.journal.transitions(subject.id))
         life = self.subjects.full_lifecycle(subject)
         begins_cutover = bool(goal) and not life.is_past_prepared(subject.state) and life.is_past_prepared(goal)

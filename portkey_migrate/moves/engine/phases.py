@@ -375,7 +375,10 @@ class Phases:
         return self._roll_back_each(order)
 
     def _roll_back_each(self, order: Sequence[Subject]) -> list[str]:
-        return [line for subject in order for line in self.transitions.rollback(subject.id, self.subjects.full_lifecycle(subject).first).lines]
+        lines: list[str] = []
+        for subject in order:
+            lines += self.transitions.rollback(subject.id, self.subjects.full_lifecycle(subject).first, is_named=False).lines
+        return lines
 
     def _refuse_rollback_that_stops(self, subjects: Sequence[Subject]) -> None:
         """Refuses a rollback that would stop halfway at a step without an undo, or at one that its recipe does not know."""

@@ -304,6 +304,11 @@ class _RecordedMigration(Migration):
         found = self._subjects.find(subject)
         return None if found.serves == NOWHERE else self._subjects.inventory(found)
 
+    def ever_recorded(self, subject: str) -> Sequence[Inventory]:
+        kind = kinds.by_name(subject.partition("/")[0])
+        found = (kind.restore(move.found) for move in self._subjects.journal.transitions(subject) if move.outcome != "blocked")
+        return [inventory for inventory in found if inventory is not None]
+
     def expected(self, subject: str) -> Inventory | None:
         return self._source().context(self._subjects.find(subject)).subject_inventory
 

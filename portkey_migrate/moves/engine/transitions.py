@@ -41,6 +41,7 @@ from portkey_migrate.moves.engine.execution import Execution, resumed_event
 from portkey_migrate.moves.engine.machine_advice import add_advice_about_machines
 from portkey_migrate.moves.engine.planned_trial import try_before_downtime
 from portkey_migrate.moves.engine.questions import rollback_keeps
+from portkey_migrate.moves.engine.relocation_rollbacks import RelocationRollbacks
 from portkey_migrate.moves.engine.repetitions import Repetition, changed_installation, repetitions_before
 from portkey_migrate.moves.engine.rollback_kind import RollbackFacts, RollbackKind, rollback_kind
 from portkey_migrate.moves.engine.run import StoresCopies
@@ -54,7 +55,7 @@ from portkey_migrate.moves.rollback.without_talos import rows_to_complete, targe
 from portkey_migrate.moves.triggers.back import Abort, Complete, Continue, ResumeRollback, Rollback, Waive
 from portkey_migrate.moves.triggers.forward import Advance, Resume
 from portkey_migrate.moves.triggers.model import Model
-from portkey_migrate.moves.triggers.relocation import ReturnVolumes
+from portkey_migrate.moves.triggers.relocation import AbortRelocation
 from portkey_migrate.moves.triggers.repeat import Repeat
 from portkey_migrate.moves.triggers.trial import AdvanceAfterTrial
 from portkey_migrate.moves.triggers.without_steps import Resolve
@@ -111,7 +112,8 @@ class Transitions:
         evening_trials.before_task(self.execution, subject, self.remove_trial)
         open_ = self.subjects.journal.open_transition(id_)
         if open_ is not None and open_.direction == "back":
-            return self._rolled_back(id_, self._resume_rollback(subject, open_))
+            ended = self._relocation(id_).before_advance(open_) if subject.method == RELOCATE else self._resume_rollback(subject, open_)
+            return self._rolled_back(id_, ended) if ended is not None else self._advance_after_rollback(id_, to, limit)
         if undone := self._undone_by_operator(subject):
             return self._roll_back_undone(subject, undone)
         self._repeat_what_has_not_held(subject)
@@ -131,6 +133,16 @@ class Transitions:
         if subject.state == life.prepared:
             self.remove_trial(id_)
         return self._forward_to(subject, goal)
+
+    def _advance_after_rollback(self, id_: str, to: str | None, limit: str | None) -> Outcome:
+        """Goes on after a rollback that was given up."""
+        for text in self._what_stays(self.subjects.journal.transitions(id_)[-1]):
+            self.say({"event": "note", "text": text})
+        subject = self.subjects.find(id_)
+        return self._at_gate(subject) if subject.state in self.subjects.lifecycle(subject).gates else self._advance(id_, to, limit)
+
+    def _relocation(self, id_: str) -> RelocationRollbacks:
+        return RelocationRollbacks(self.execution, self.fire_rollback, id_)
 
     def _forward_to(self, subject: Subject, goal: str) -> Outcome:
         life = self.subjects.lifecycle(subject)
@@ -213,12 +225,18 @@ class Transitions:
         self._forward(subject, subject.state, subject.state)
         return self._at_gate(self.subjects.find(subject.id))
 
-    def rollback(self, id_: str, to: str | None = None, *, among_others: bool = False) -> Outcome:
+    def rollback(self, id_: str, to: str | None = None, *, among_others: bool = False, is_named: bool = True) -> Outcome:
         """Rolls back to where the subject was prepared, or to the state `to`.
 
         `among_others`: the statement that machines are off was made for many apps, so one whose nodes are ready gets its normal rollback.
+        `is_named`: False if the command names a phase, or `all`.
         """
         with self._command_on(id_):
+            subject = self.subjects.find(id_)
+            if subject.method == RELOCATE and to in (None, self.subjects.lifecycle(subject).first):
+                ended = self._relocation(id_).roll_back(without_copy=self.waiver.without_copy, only_if_needed=not is_named)
+                state = self.subjects.find(id_).state
+                return Outcome(id_, state, lines=(StateLine(id_, state), *(self._what_stays(ended) if ended is not None else ())))
             return self._rollback(id_, to, among_others=among_others)
 
     def _rollback(self, id_: str, to: str | None, *, among_others: bool) -> Outcome:
@@ -244,8 +262,7 @@ class Transitions:
                 hint=Hint(f"migrate rollback {arguments(id_)} --to {to_states[-1]}", f"without {TALOS_IS_OFF}"),
             )
         for part, to_state in enumerate(to_states, 1):
-            trigger = ReturnVolumes if subject.method == RELOCATE else Rollback
-            back = trigger(life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:])
+            back = Rollback(life, subject, to_state, self.execution, self._park_rollback, "requested by the operator", to_states[part:])
             self.fire_rollback(back)
             rows = self.subjects.journal.rows(back.transition.id)
             stays = "" if rows else method.words.get("stays", "")
@@ -396,7 +413,9 @@ class Transitions:
         stays = ", ".join(staying_steps(row for _, row in started_rows))
         kept = self.subjects.method(subject).words.get("stays")
         undone = f"; {kept}." if kept else f". All changes of this move were undone{f', except {stays}' if stays else ''}."
-        abort = Abort(life, subject, to_state, self.execution, self._park_rollback, error.what, transition)
+        abort: Abort | AbortRelocation = Abort(life, subject, to_state, self.execution, self._park_rollback, error.what, transition)
+        if subject.method == RELOCATE:
+            abort = self._relocation(subject.id).abort(error.what)
         try:
             refusal = abort.try_to_fire()
         except MigrateError as stopped:  # only the error says why a move has failed, and this one takes its place

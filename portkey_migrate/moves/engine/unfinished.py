@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from portkey_migrate.core.errors import UnfinishedMove
 from portkey_migrate.core.hints import arguments
+from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.trials import TRIAL
 from portkey_migrate.journal import outages
 from portkey_migrate.moves import kinds
@@ -32,6 +33,13 @@ class Unfinished:
     def is_commit(self) -> bool:
         """Whether only the commit is left. The app can stay so, and no other one waits for it."""
         return self.transition is not None and outages.is_commit(self.transition)
+
+    def holds_up(self, other: Subject) -> bool:
+        """Whether another subject may have to wait for it. The parked rollback of a relocation concerns only its own app, and the machines."""
+        move = self.transition
+        if move is None or (move.method, move.direction, move.outcome) != (RELOCATE, "back", "parked"):
+            return not self.is_commit
+        return other.id == f"app/{move.found['destination']['app']}" or kinds.by_name(other.kind).changes_machines
 
     @property
     def description(self) -> str:

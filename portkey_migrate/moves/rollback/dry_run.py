@@ -64,7 +64,7 @@ def look_ahead(subjects: Subjects, id_: str, to: str | None, waiver: Waiver) -> 
     for name in outlook.checked:
         with outlook.keeping_refusal(name, waiver):
             to_state = None if waiver.talos_is_off else subjects.full_lifecycle(subjects.find(name)).first
-            guards.rollback(name, to_state, among_others=waiver.talos_is_off)
+            guards.rollback(name, to_state, among_others=waiver.talos_is_off, is_named=False)
     return outlook
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from portkey_migrate.moves.state_machines.lifecycle import Lifecycle, advance, back, jump, repeat, stay
 from portkey_migrate.moves.state_machines.rule_sets import PLAN_ALLOWS_IT, ROLLBACK_CAN_END
-from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, FINISH, RESET, RESOLVE, ROLLBACK, WAIVE
+from portkey_migrate.moves.state_machines.triggers import ABORT, COMPLETE, FINISH, GIVE_UP, RESET, RESOLVE, ROLLBACK, WAIVE
 
 STATES = ("todo", "done")
 
@@ -26,15 +26,18 @@ TASK = Lifecycle(
     ),
 )
 
-#: A task that takes local volumes to another machine. Its result does not expire.
+#: A task that takes local volumes to another machine. Its result does not expire. Its rollback runs the checks of the way there.
 RELOCATION = TASK._replace(
     arrows=(
         advance(
             "todo", "done", *PLAN_ALLOWS_IT, "operator-can-answer", "window-is-open",
             checks=("permissions-suffice", "restarted-pods-lose-no-data", "volumes-can-change-machines"),
         ),
-        back(ROLLBACK, STATES, "todo", "undos-are-known", *ROLLBACK_CAN_END, "operator-agrees", "operator-can-answer"),
-        back(ABORT, STATES, "todo", "rollback-is-safe", "undos-are-known"),
+        back(ROLLBACK, STATES, "todo", "nobody-needs-it", "rollback-is-safe", "operator-agrees"),
+        back(ABORT, STATES, "todo", "rollback-is-safe"),
+        back(ABORT, ("done",), "done"),  # its rollback has failed, and the app keeps its directories
+        back(GIVE_UP, STATES, "todo", "operator-agrees"),
+        back(GIVE_UP, STATES, "done", "operator-agrees"),
         stay(RESOLVE, STATES, "operator-agrees"),
     ),
 )  # fmt: skip

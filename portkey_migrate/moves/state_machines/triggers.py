@@ -6,6 +6,7 @@ from typing import Final
 
 ROLLBACK: Final = "rollback"
 ABORT: Final = "abort"
+GIVE_UP: Final = "give-up"
 WAIVE: Final = "waive"
 COMPLETE: Final = "complete"
 CONTINUE: Final = "continue"

@@ -12,6 +12,7 @@ from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, MigrateError, Refused, Unreachable
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.items import Question
+from portkey_migrate.core.model import Inventory
 from portkey_migrate.core.model.results import FOR_THE_QUESTION, worst_of
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.data.pod_files.check import look_into_pods, no_data_ends_with_a_pod
@@ -66,6 +67,10 @@ class _Back(Model):
         """The rows of the rollback, and the first transition that it undoes."""
         return rows_of_rollback(self.subjects, self.subject, self.to_state)
 
+    def inventory(self) -> Inventory | None:
+        """What its steps work on."""
+        return self.subjects.inventory(self.subject)
+
     @Rule("undos-are-known", "The rollback would skip no undo that the journal has recorded")
     def undos_are_known(self) -> None:
         refuse_rollback_that_skips(self.subjects, self.subject, [self.to_state])
@@ -112,7 +117,8 @@ class _Back(Model):
             self.execution.say({"event": "note", "text": f"Not checked for the rollback of {self.subject.id}: {', '.join(self.left_out)}"})
 
     def record(self) -> None:
-        (rows, first), inventory = self.rows(), self.subjects.inventory(self.subject)
+        rows, first = self.rows()
+        inventory = self.inventory()
         rows, reason = self.changes.rows(rows), {"of": first, "by_itself": self.by_itself, "why": self.why[:500]}
         self.transition = self.execution.begin(self.subject, self.method, inventory, reaches=self.to_state, direction="back", rows=rows, **reason)
         self.execution.say_begin(self.transition, why=self.why)

@@ -1,85 +1,165 @@
-"""The rollback of a relocation that the operator has requested."""
+"""The triggers that roll a relocation back, or give its rollback up. `moves/rollback/relocations.py` has their rows."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from portkey_migrate.core.cluster.computed_once import computed_once
-from portkey_migrate.core.cluster.context import Context
-from portkey_migrate.core.errors import Blocked
+from portkey_migrate.core.errors import Blocked, Refused
 from portkey_migrate.core.hints import Hint, arguments
-from portkey_migrate.core.model import Ref
+from portkey_migrate.core.model import Inventory
+from portkey_migrate.core.model.results import FOR_THE_QUESTION, CheckResult
 from portkey_migrate.core.text import listed
-from portkey_migrate.data.relocation import checks
-from portkey_migrate.data.relocation.discovery import relocation_of
-from portkey_migrate.data.relocation.folders import RemoveFolder, has_to_return
-from portkey_migrate.data.relocation.passes import CopyIntoFolder
-from portkey_migrate.journal import outages
+from portkey_migrate.data.relocation import checks, way_back
+from portkey_migrate.data.relocation.folders import path_on_node
+from portkey_migrate.data.relocation.placement import silent_machines
 from portkey_migrate.journal.rows import NewRow
-from portkey_migrate.moves import stored_items
+from portkey_migrate.moves import registry, stored_items
+from portkey_migrate.moves.engine.entry_checks import run_check
 from portkey_migrate.moves.engine.questions import ask, downtimes_of
+from portkey_migrate.moves.rollback.relocations import BegunRelocations, Way
+from portkey_migrate.moves.rollback.stored_recipes import row_names
+from portkey_migrate.moves.state_machines.task import STATES
+from portkey_migrate.moves.state_machines.triggers import ABORT, GIVE_UP
 from portkey_migrate.moves.triggers.back import Rollback
 from portkey_migrate.moves.triggers.rule import OPERATOR_AGREES, rule_of
+from portkey_migrate.systems.kube.volume_place import place_of
 
 
 @dataclass
-class ReturnVolumes(Rollback):
-    """Brings the volumes back to their old folders. It goes without the newer files only if the owner has deleted the node that has them."""
+class _OfRelocation(Rollback):
+    begun: BegunRelocations
 
-    @computed_once
-    def _context(self) -> Context:
-        """With the recorded inventory, also if the relocation has not ended."""
-        return self.subjects.context(self.subject, self.subjects.journal.transitions(self.subject.id)[-1])
+    @property
+    def way(self) -> Way:
+        raise NotImplementedError
 
-    @computed_once
-    def _has_lost_the_machine(self) -> bool:
-        relocation = relocation_of(self._context)
-        return not self._context.exists(Ref(relocation.side, "Node", "", relocation.destination.machine))
+    @property
+    def _command(self) -> str:
+        return f"migrate rollback {arguments(self.subject.id)}"
 
     def rows(self) -> tuple[Sequence[NewRow], int | None]:
-        rows, first = super().rows()
-        left_out = (CopyIntoFolder, RemoveFolder) if self._has_lost_the_machine else ()
-        return [row for row in rows if not isinstance(stored_items.from_data(row.item), left_out)], first
+        items = self.way.items
+        rows = [NewRow(name, stored_items.to_data(item)) for name, item in zip(row_names(items), items, strict=True)]
+        return rows, self.begun.first_transition
+
+    def inventory(self) -> Inventory | None:
+        return self.way.relocation
+
+
+@dataclass
+class ReturnVolumes(_OfRelocation):
+    """The rollback that the operator has requested. It has the checks of the way there."""
+
+    to_old_files: bool = False
+    is_agreed: bool = False  # it replaces a rollback that the operator has confirmed
+    _statements: list[str] = field(init=False, default_factory=list)
+
+    @computed_once
+    def way(self) -> Way:
+        return self.begun.back(to_old_files=self.to_old_files)
 
     @rule_of(Rollback.rollback_is_safe)
     def rollback_is_safe(self) -> None:
-        context = self._context
-        if not has_to_return(context):
+        if not self.way.is_new:
             return
-        result = checks.why_no_return(context)
-        if result is None and not self._has_lost_the_machine:
-            result = checks.why_no_copy_back(context)
-        id_ = checks.volumes_can_return.id
-        if result is None and not self._has_lost_the_machine and not self._is_down():
-            id_ = checks.restarted_pods_lose_no_data.id
-            result = checks.restarted_pods_lose_no_data(context)
-        if result is not None and not result.passes:
-            hint = Hint(f"migrate rollback {arguments(self.subject.id)}", "after that fix")
-            raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=hint, check=id_, result=result)
+        first, context = self.begun.first, self.begun.context
+        if self.to_old_files:
+            self._require(checks.volumes_can_return.id, way_back.why_no_return(first, context) or way_back.why_no_old_files(first, context))
+        else:
+            self._require(checks.volumes_can_return.id, checks.volumes_can_return(context))
+        context = self.begun.context_for(self.way.relocation)
+        has_pods = not self.begun.is_down and not silent_machines(first, self.way.relocation.origins, context)
+        for id_ in self.life.checks_before(STATES[-1]):
+            if has_pods or id_ != checks.restarted_pods_lose_no_data.id:
+                self._require(id_, run_check(context, self.subject.id, registry.check_by_id(id_), context.now(), self.execution.say).result)
 
-    def _is_down(self) -> bool:
-        return outages.is_down(self.subjects.journal.transitions(self.subject.id))
+    def _require(self, id_: str, result: CheckResult | None) -> None:
+        if result is None:
+            return
+        if not result.passes:
+            raise Blocked(f"{id_}: {result.message}", why=result.fix, hint=Hint(self._command, "after that fix"), check=id_, result=result)
+        if FOR_THE_QUESTION in result.values:
+            self._statements.append(result.values[FOR_THE_QUESTION])
 
     @OPERATOR_AGREES
     def operator_agrees(self) -> None:
-        if not has_to_return(self._context):
-            return
-        relocation = relocation_of(self._context)
-        app, machine = relocation.destination.app, relocation.destination.machine
-        origins = listed(relocation.origins)
-        command = f"migrate rollback {arguments(self.subject.id)}"
-        if self._has_lost_the_machine:
-            question = (
-                f"Warning: {app} starts on {origins} with the files that it had there. What it has written on {machine} is lost. "
-                f"The PersistentVolumes of the folders on {machine} stay until you delete them. Roll back?"
-            )
-            ask(self.subjects, question, command, typed=True, otherwise=command)
-        elif not self._is_down():
-            question = (
-                f"{app} stops on {machine} and starts on {origins}. "
-                f"Expected downtime: {downtimes_of(self.subjects, self.subject.id).rollback}. "
-                "Connections do not wait, so requests fail meanwhile. "
-                f"Its files are copied back, and replace the old ones on {origins}. Roll back?"
-            )
-            ask(self.subjects, question, command, otherwise=command)
+        if self.way.is_new and self.to_old_files:
+            command = f"{self._command} --without-copy"
+            ask(self.subjects, " ".join([*self._losses(), *self._statements, "Roll back?"]), command, typed=True, otherwise=self._command)
+        elif self.way.is_new and not self.is_agreed and not self.begun.is_down:
+            ask(self.subjects, " ".join([*self._downtime(), *self._statements, "Roll back?"]), self._command, otherwise=self._command)
+
+    def _downtime(self) -> list[str]:
+        relocation = self.way.relocation
+        machines = listed(relocation.machines)
+        return [
+            f"{relocation.destination.app} stops on {listed(relocation.origins)} and starts on {machines}.",
+            f"Expected downtime: {downtimes_of(self.subjects, self.subject.id).rollback}.",
+            "Connections do not wait, so requests fail meanwhile.",
+            f"The files of {listed([volume.claim for volume in relocation.volumes])} are copied into new directories on {machines}.",
+            "The old directories stay as they are.",
+        ]
+
+    def _losses(self) -> list[str]:
+        first, relocation = self.begun.first, self.way.relocation
+        returning = [volume for volume in relocation.volumes if volume.old_files is not None]
+        labels = [volume.label for volume in returning]
+        sentences = []
+        if returning:
+            places = listed([path_on_node(place_of(volume.manifest)) for volume in returning], len(returning))
+            sentences += [
+                f"Warning: {first.destination.app} starts on {listed(relocation.machines)} with the files that it had there{self.begun.old_files}.",
+                f"What it has written on {first.destination.machine} is lost.",
+                f"`migrate` does not delete those newer files, which are in {places}.",
+            ]
+        if others := [volume for volume in first.volumes if volume.label not in labels]:
+            sentences += [
+                f"Warning: PVC {listed([volume.label for volume in others])} has no local volume now, and does not get its old files.",
+                f"They stay in {way_back.places_of_old_files(others)}.",
+            ]
+        return sentences
+
+
+@dataclass
+class AbortRelocation(ReturnVolumes):
+    """The automatic rollback after a failure. It never goes without the newest files."""
+
+    trigger, by_itself = ABORT, True
+
+    @rule_of(Rollback.rollback_is_safe)
+    def rollback_is_safe(self) -> None:
+        try:
+            super().rollback_is_safe()
+        except Blocked as refusal:
+            raise Refused(f"an automatic rollback is not possible: {refusal.what}") from refusal
+
+
+@dataclass
+class GiveUpRollback(_OfRelocation):
+    """Ends a rollback that cannot go on, and leaves the volumes where they are. It deletes no directory that the app has used."""
+
+    trigger = GIVE_UP
+    ending: Way
+
+    @property
+    def way(self) -> Way:
+        return self.ending
+
+    @OPERATOR_AGREES
+    def operator_agrees(self) -> None:
+        first = self.begun.first
+        machines = first.origins if self.dest == self.life.first else first.machines
+        question = (
+            f"The rollback of {self.subject.id} has stopped. If you give it up, the volumes of {first.destination.app} stay on {listed(machines)}, "
+            f"and the task is {self.dest}, also if the app does not start there. Give the rollback up?"
+        )
+        ask(self.subjects, question, f"migrate advance {arguments(self.subject.id)}", otherwise=self._command)
+
+
+@dataclass
+class AbortRollback(GiveUpRollback):
+    """The same without a question, after a failure that has left the app's directories as they were."""
+
+    trigger, by_itself = ABORT, True

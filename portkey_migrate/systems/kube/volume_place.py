@@ -31,9 +31,14 @@ class Request(NamedTuple):
     body: Mapping[str, Any]
 
 
+def path_of(volume: Mapping[str, Any] | None) -> str:
+    """The directory of a PersistentVolume on its node; "" if it has other storage."""
+    return str(value_at(volume, "spec.local.path") or value_at(volume, "spec.hostPath.path") or "")
+
+
 def place_of(volume: Mapping[str, Any] | None) -> str:
     """MACHINE:PATH of a PersistentVolume that is a folder on exactly one machine; "" for any other."""
-    path = value_at(volume, "spec.local.path") or value_at(volume, "spec.hostPath.path")
+    path = path_of(volume)
     machines: list[str] = []
     for term in value_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms") or ():
         for rule in (*(term.get("matchExpressions") or ()), *(term.get("matchFields") or ())):

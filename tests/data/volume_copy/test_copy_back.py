@@ -58,6 +58,16 @@ def test_last_pass_marks_a_volume_unless_it_is_empty(copy):
     assert (copy.target / FILLED).read_text().splitlines()[0] == "move"
 
 
+def test_mark_is_passed_on_without_its_proof(copy):
+    """A relocation does that. With the proof, a copy back would skip the files that have changed before the relocation."""
+    fill(copy.source, NEW)
+    copy.send("last", passes_mark_on=True)
+    assert not (copy.target / FILLED).exists()
+    (copy.source / FILLED).write_text("move\n1 2\n")
+    copy.send("last", passes_mark_on=True)
+    assert (copy.target / FILLED).read_text() == "move\n"
+
+
 @pytest.mark.parametrize(
     ("mark", "expected", "reason"), [("", "move", "is missing"), ("other", "move", "of another move"), ("", "", "most of its data")]
 )

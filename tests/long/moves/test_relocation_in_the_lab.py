@@ -64,7 +64,11 @@ def allow_only(world, manifests):
     world.tokens[K3S] = {token: replace(user, groups=(), rules=tuple(rules)) for token, user in world.tokens[K3S].items()}
 
 
-EVENTS = {event.__name__: event for event in (switch_off, delete_node, forget_provisioner, allow_only)}
+def move_tag(world, image):
+    world.environment.images[image] = f"sha256:{len(world.store.ledger):064x}"
+
+
+EVENTS = {event.__name__: event for event in (switch_off, delete_node, forget_provisioner, allow_only, move_tag)}
 
 
 @contextmanager
@@ -108,7 +112,7 @@ def differences(owner, copy):
 def assert_runs_with_all_writes(owner, machine):
     owner.operator.wait(10)
     app = {"name": "notes", "state": "planned", "outage_budget_seconds": 1e6, "machine": machine}
-    app["fences"] = ["pm-fence-task-on-k3s"] if machine == NEW else []
+    app["fences"] = [f"pm-fence-task{turn}-on-k3s" for turn in ("", 2, 3)] if machine == NEW else []
     verdict = owner.operator.lab.ask("verdict", request={"apps": [app]})
     assert verdict["reasons"] == []
     assert verdict["apps"][0]["acknowledged"]["source"] > 0
@@ -125,6 +129,19 @@ def cordon(owner):
     owner.patch(K3S, "Node", NEW, spec={"unschedulable": True})
 
 
+def drain_old_machine(owner):
+    owner.patch(K3S, "Node", OLD, spec={"unschedulable": True})
+    owner.change_container(K3S, args=["again"])
+
+
+def keep_apart_from_pod_on_new_machine(owner):
+    """The rule is that of the other Pod, so a placeholder would not meet it."""
+    labels = owner.get(K3S, "Deployment", "notes")["spec"]["selector"]
+    apart = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": HOSTNAME, "labelSelector": labels}]}
+    spec = {"nodeName": NEW, "containers": [{"name": "other", "image": "other"}], "affinity": {"podAntiAffinity": apart}}
+    owner.create(K3S, "Pod", "other", spec=spec, status={"phase": "Pending"})
+
+
 def start_job(owner):
     """In the lab, only the Job of a CronJob starts a Pod."""
     owner.add_user_of_claim(K3S, "Job", "look")
@@ -136,6 +153,8 @@ def start_job(owner):
 OBSTACLES = {
     "selector": (tie_to_old_machine, "Deployment notes/notes selects other machines than porch"),
     "cordoned": (cordon, "porch is cordoned"),
+    "drained": (drain_old_machine, "uncordon attic"),
+    "anti-affinity": (keep_apart_from_pod_on_new_machine, "a required podAntiAffinity keeps Pod notes/notes-"),
     "unknown": (lambda owner: happen(owner, delete_node, NEW), "K3s has no node porch"),
     "not-ready": (lambda owner: happen(owner, switch_off, NEW), "porch of K3s is not Ready"),
     "bare-pod": (lambda owner: owner.add_user_of_claim(K3S, "Pod", "look"), "Pod notes/look has no owner that would start it again"),
@@ -179,7 +198,7 @@ def test_app_that_cannot_start_on_the_destination_returns_with_its_writes(tmp_pa
         before = save(owner.operator, "before")
         assert "restart-workload" in owner.expect(ROLLED_BACK, f"{ADVANCE} -y")
         assert_runs_with_all_writes(owner, OLD)
-        assert differences(owner, before) == []
+        assert [found for found in differences(owner, before) if not found["allowed_by"]] == []
         assert owner.seen_by_users()["outage_seconds"] <= 300
 
 
@@ -247,10 +266,11 @@ def test_rollback_waits_for_the_newest_files_until_their_node_is_deleted(tmp_pat
         assert 0 < seen["lost_writes"] < seen["acknowledged"]["source"]
 
 
-def kill_at(owner, point, times=1):
-    """Kills the relocation at a crash point whose description begins like this."""
+def kill_at(owner, point, times=1, command=ADVANCE):
+    """Kills the command at a crash point whose description begins like this."""
     points = partial(owner.operator.lab.ask, "points")
-    owner.operator.kill(*ADVANCE.split(), "-y", when=lambda: sum(found["what"].startswith(point) for found in points()) == times)
+    earlier = len(points())
+    owner.operator.kill(*command.split(), "-y", when=lambda: sum(found["what"].startswith(point) for found in points()[earlier:]) == times)
 
 
 def test_rollback_starts_no_pod_while_the_deleted_one_still_writes(owner):
@@ -259,14 +279,9 @@ def test_rollback_starts_no_pod_while_the_deleted_one_still_writes(owner):
     assert_runs_with_all_writes(owner, OLD)
 
 
-def test_rollback_copies_nothing_while_a_late_request_could_open_the_fence(owner):
+def test_rollback_copies_the_files_back_if_a_late_request_could_open_the_fence(owner):
     kill_at(owner, "before PATCH namespaces/notes", times=3)
-    killed_at = owner.operator.lab.ask("stats")["now"]
-    owner.expect(0, f"{ROLLBACK} -y")
-    changes = [
-        line["t"] for line in owner.operator.lab.ask("ledger", ours=True) if line["kind"] == "Pod" and line["changed"] and line["t"] > killed_at
-    ]
-    assert min(changes) > killed_at + 59
+    assert "copy-last:new/notes/notes" in owner.expect(0, f"{ROLLBACK} -y")
     assert_runs_with_all_writes(owner, OLD)
 
 
@@ -298,9 +313,9 @@ def test_relocation_on_talos_goes_on_as_soon_as_its_helpers_have_ended(owner):
     owner.expect(0, "advance app notes --to protected -y")
     owner.operator.wait(3700)  # the soak
     owner.expect(0, "advance app notes --to committed -y")
-    for command, into in (("advance", "new"), ("rollback", "old")):
+    for command, step in (("advance", "end-copy:new/notes/notes"), ("rollback", "remove-relocation-object:Namespace//pm-old-task-on-talos")):
         said = owner.expect(0, f"{command} task on-talos -y")
-        assert float(re.search(rf"✔ end-copy:{into}/notes/notes ([\d.]+)s", said)[1]) < 15
+        assert float(re.search(rf"✔ {step} ([\d.]+)s", said)[1]) < 15
 
 
 def test_role_that_migrate_prints_suffices(tmp_path):

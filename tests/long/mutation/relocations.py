@@ -8,12 +8,25 @@ import pytest
 
 from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import ok
+from portkey_migrate.data.relocation import recipe
 from portkey_migrate.data.relocation.restart import EndUsers
+from portkey_migrate.moves.rollback.relocations import BegunRelocations
 from tests.long.mutation.lab_run import REPOSITORY, LabRun
-from tests.long.mutation.mutation import LOST, Mutation, Removal, always_passing, change_recipe, change_rollback, without
+from tests.long.mutation.mutation import LOST, Mutation, Removal, always_passing, change_recipe, without
 
 PLAN = REPOSITORY / "tests" / "plans" / "two-volumes"
 RELOCATION = LabRun("task/on-k3s", world=str(PLAN / "world.yaml"), plan=PLAN, to="done")
+ROLLED_BACK = replace(RELOCATION, rollback_at="done")
+
+
+def leave_out_last_pass_back(patch: pytest.MonkeyPatch) -> None:
+    way_back = recipe.way_back
+    patch.setattr(recipe, "way_back", lambda *arguments, **options: without("copy-last:")("todo", way_back(*arguments, **options)))
+
+
+def forget_the_start(patch: pytest.MonkeyPatch) -> None:
+    """The old directories count as current."""
+    patch.setattr(BegunRelocations, "may_have_started", lambda *_: False)
 
 
 def ignore_ending_pods(patch: pytest.MonkeyPatch) -> None:
@@ -23,7 +36,8 @@ def ignore_ending_pods(patch: pytest.MonkeyPatch) -> None:
 
 MUTATIONS = [
     Mutation("no last pass in a relocation", change_recipe(without("copy-last:"), RELOCATE), RELOCATION, LOST),
-    Mutation("no last pass back to the old folder", change_rollback(without("copy-last:"), RELOCATE), replace(RELOCATION, rollback_at="done"), LOST),
+    Mutation("no last pass in the rollback of a relocation", leave_out_last_pass_back, ROLLED_BACK, LOST),
+    Mutation("a relocation undone after the app has started", forget_the_start, ROLLED_BACK, LOST),
     Mutation(
         "Pods of a relocation not awaited",
         ignore_ending_pods,

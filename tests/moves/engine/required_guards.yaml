@@ -126,8 +126,10 @@ task, relocation:
   advance todo done:
     - is-in-the-plan rollback-is-complete needs-are-met operator-can-answer window-is-open
     - permissions-suffice restarted-pods-lose-no-data volumes-can-change-machines
-  rollback done todo: undos-are-known every-step-has-an-undo nobody-needs-it rollback-is-safe operator-agrees operator-can-answer
-  abort done todo: rollback-is-safe undos-are-known
+  rollback done todo: nobody-needs-it rollback-is-safe operator-agrees
+  abort done todo: rollback-is-safe
+  give-up done todo: operator-agrees
+  give-up done done: operator-agrees
   resolve done stays: operator-agrees
 phase:
   advance pending open: needs-are-met

@@ -26,7 +26,7 @@ from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.state_machines import app, node, task
 from portkey_migrate.moves.state_machines import phase as phase_lifecycle
 from portkey_migrate.moves.state_machines.lifecycle import ADVANCE
-from portkey_migrate.moves.triggers import back, finish, forward, phase, repeat, without_steps
+from portkey_migrate.moves.triggers import back, finish, forward, phase, relocation, repeat, without_steps
 from portkey_migrate.moves.triggers.forward import Advance, rules_ahead
 from portkey_migrate.moves.triggers.model import Model
 from tests.support import toy_system
@@ -57,6 +57,7 @@ MODELS = {
         back.Rollback,
         back.Abort,
         back.Waive,
+        relocation.GiveUpRollback,
         back.Continue,
         back.Complete,
         without_steps.Reset,

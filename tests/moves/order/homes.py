@@ -25,6 +25,7 @@ class Machine:
     disk: float = 200  # GiB
     has_gpu: bool = False
     is_tainted: bool = False
+    is_cordoned: bool = False
 
     def manifests(self):
         labels = {HOSTNAME: self.name} | dict.fromkeys([GPU] * self.has_gpu + ["node-role.kubernetes.io/control-plane"] * self.is_server, "true")
@@ -35,7 +36,7 @@ class Machine:
             "conditions": [{"type": "Ready", "status": "True"}],
         }
         taints = [{"key": "CriticalAddonsOnly", "effect": "NoSchedule"}] * self.is_tainted
-        return [manifest(f"Node//{self.name}", {"taints": taints}, labels=labels, status=status)]
+        return [manifest(f"Node//{self.name}", {"taints": taints, "unschedulable": self.is_cordoned}, labels=labels, status=status)]
 
 
 @dataclass(frozen=True)
@@ -59,7 +60,7 @@ class App:
         if self.data_on:
             only = {"required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [self.data_on]}]}]}}
             found += claim(self.name, "data", local={"path": "/data"}, nodeAffinity=only, capacity={"storage": f"{self.size}Gi"})
-            found.append(manifest(f"Pod/{self.name}/{self.name}", {**template, "nodeName": self.data_on}, owner=found[0]))
+            found.append(manifest(f"Pod/{self.name}/{self.name}", {**template, "nodeName": self.data_on}, owner=found[0], labels={"app": self.name}))
         return found
 
 

@@ -81,6 +81,31 @@ def test_machine_whose_data_cannot_simply_leave_is_passed_over(tmp_path, staying
     assert (planned.order[0], relocations(planned, "source")) == ("left", {"notes": "server"})
 
 
+def apart_from(app):
+    term = {"topologyKey": HOSTNAME, "namespaceSelector": {}, "labelSelector": {"matchLabels": {"app": app}}}
+    return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+
+
+@pytest.mark.parametrize(
+    "apps", [(FILMS, replace(WIKI, pods=apart_from("films"))), (replace(FILMS, pods=apart_from("wiki")), WIKI)], ids=["its own", "of the other Pod"]
+)
+def test_no_task_leads_to_a_machine_that_an_anti_affinity_forbids(tmp_path, apps):
+    planned = Planned(tmp_path, *HOME, NOTES, *apps)
+    assert relocations(planned, "source") == {"wiki": "left"}
+    assert relocations(planned, "target") == {"notes": "left"}
+
+
+@pytest.mark.parametrize(("pattern", "has_tasks"), [("{{ .PVC.Namespace }}/{{ .PVC.Name }}", False), ("{{ .PVC.Name }}-{{ .PVName }}", True)])
+def test_no_task_takes_a_directory_away_that_a_new_pvc_would_find_by_its_name(tmp_path, pattern, has_tasks):
+    planned = Planned(tmp_path, *HOME[:-1], {**LOCAL_PATH, "parameters": {"pathPattern": pattern}}, FILMS, NOTES)
+    assert bool(relocations(planned, "target")) == has_tasks
+
+
+def test_no_task_leads_to_a_cordoned_machine(tmp_path):
+    planned = Planned(tmp_path, replace(HOME[0], is_cordoned=True), *HOME[1:], FILMS, NOTES, WIKI)
+    assert "server" not in relocations(planned, "source").values()
+
+
 def test_volume_goes_where_its_pod_has_room(tmp_path):
     planned = Planned(tmp_path, *HOME, replace(FILMS, memory=6), NOTES, replace(WIKI, memory=3))
     assert relocations(planned, "source") == {"wiki": "left"}

@@ -65,12 +65,15 @@ _STEPS = (
     ("", "", "start-trial-copy end-trial-copy end-trial-restore discard-trial-volume trial-stop trial-removal"),
     # ---- relocations ----
     ("Try the other machine", "", "placeholder-on-destination"),
-    ("Prepare the folders", "Remove the helpers", "relocation-namespace old-folder-volume claim-folder"),
+    ("Prepare the directories", "Remove the helpers", "relocation-namespace old-folder-volume claim-folder"),
     ("Stop the app", "", "end-claim-users"),
     ("Switch the volumes", "", "switch-volume bind-again"),
-    ("Remove the unused folders", "", "remove-folder"),
+    ("Renew the backup cache", "", "drop-backup-cache"),
+    ("Remove unused directories", "", "remove-folder"),
     ("", "", "copy-into-folder restart-workload"),
     ("", "", "claims-fence-policy switch-fence keep-fence-open retain-new-folder unmark end-copy-into-folder"),
+    ("Remove the helpers", "", "remove-relocation-object"),
+    ("", "", "drop-folder-volume"),
     # ---- machines ----
     ("Drain the node on {side}", "Let {side} use the node", "cordon restart-pod drain"),
     ("Remove it from K3s' etcd", "", "remove-etcd-member"),

@@ -25,6 +25,7 @@ would change the owners of all files. The sender (`serve`) never writes to its v
 | `keep` | What is replaced or deleted is kept under this name (`kept.py`, `places.py`), and `restore` can undo the copy while it is unfinished |
 | `discard` | Nothing is kept, and what this copy has kept so far is deleted |
 | `mark` | The last pass marks the volume with this text |
+| `passes_mark_on` | The last pass gives the volume the mark of its source, without the proof: the files can have changed since that |
 | `expect` | A source without this mark is refused; if it is empty, one that lacks most of the data (`origin.py`) |
 | `witnesses` | From the result of the pass that has set the mark. They identify the volume if the mark was deleted |
 | `since_mark` | Files that neither side has changed or moved since the source was marked are not read: they were proved equal then |

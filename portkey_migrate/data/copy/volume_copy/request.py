@@ -24,6 +24,7 @@ class Request(NamedTuple):
     keep: str = ""
     discard: bool = False
     mark: str = ""
+    passes_mark_on: bool = False
     expect: str | None = None
     witnesses: str = ""
     since_mark: bool = False

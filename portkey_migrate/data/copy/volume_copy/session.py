@@ -135,6 +135,8 @@ class Session:
         if request.mark and source["entries"] > 1:  # some programs set up their data only in a folder that is empty
             origin.write_mark(request.mark, self._index, source.get("scanned_at"))
             result["witnesses"] = origin.choose_witnesses(self._index)
+        elif request.passes_mark_on and self._found_mark:
+            origin.write_mark(self._found_mark, self._index, None)
         row = Changes(self._index, None, self.log).apply(ROOT, source["root"], None)
         if row[5] != source["root"]:
             raise CopyError(f"The top folder has {Metadata.unpack(row[5])} on the receiver, and {Metadata.unpack(source['root'])} on the sender")

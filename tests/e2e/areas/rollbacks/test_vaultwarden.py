@@ -23,17 +23,6 @@ def proxmox(case, tmp_path):
     proxmox.stop()
 
 
-@pytest.fixture
-def backups(case, tmp_path):
-    """VolSync on both clusters. Returns the one of K3s."""
-    case.site.computer.start("backups", ["rclone", "serve", "restic", "--config=", f"--addr={COMPUTER}:8001", tmp_path / "backups"])
-    controllers = [volsync.VolSync(cluster) for cluster in case.clusters]
-    yield controllers[0]
-    for controller in controllers:
-        controller.remove()
-    case.site.computer.stop("backups")
-
-
 def snapshots(repository):
     command = (programs.find("restic"), f"--repo=rest:http://{COMPUTER}:8001/{repository}/", "--no-cache", "snapshots", "--json")
     return json.loads(run(*command, env={"RESTIC_PASSWORD": "not-a-real-password"}))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.relocating import folders_on, plan_relocations, second_node
+from tests.e2e.relocating import folders_on, printed_kubectl, with_relocations
 from tests.e2e.site.waiting import wait_for
 
 NOTES, LEDGER = "http://notes.home.arpa/", "http://ledger.home.arpa/"
@@ -15,11 +15,8 @@ TASK = "task notes-to-shed"
 def two_machines(machine, case):
     """Both apps have their data on attic. The claim of ledger would be deleted if its StatefulSet were scaled."""
     case.deploy("notes.yaml", "ledger.yaml")
-    with second_node(case.source, machine):
-        case.init_as_written()
-        plan_relocations(case, machine.name, "notes", "ledger")
+    with with_relocations(case, machine, "notes", "ledger"):
         yield case
-        case.stop_users()
 
 
 def as_git_sees_it(case):
@@ -42,8 +39,13 @@ def test_volumes_change_their_machine_and_return(two_machines, machine):
 
     case.migrate("rollback task notes-to-shed -y")
     assert (case.served_by(NOTES), as_git_sees_it(case)) == ("attic", before)
-    assert (folders_on(attic), folders_on(machine)) == (old_folders, [])
+    (new_folder,) = set(folders_on(attic)) - set(old_folders)
+    assert (folders_on(attic), folders_on(machine)) == (sorted([new_folder, *old_folders]), [])
     assert case.faults() == []
+
+    case.source.kubectl(*printed_kubectl(case, "patch"))
+    old_folders = [new_folder, *(name for name in old_folders if "_notes_" not in name)]
+    wait_for("the provisioner to delete the old folder", lambda: folders_on(attic) == sorted(old_folders))
 
     case.kill_in_downtime("advance task ledger-to-shed -y", after_step="switch-volume")
     case.migrate("advance task ledger-to-shed -y")
@@ -54,7 +56,7 @@ def test_volumes_change_their_machine_and_return(two_machines, machine):
     case.stop_users()
     case.source.kubectl("scale", "--namespace=ledger", "statefulset/ledger", "--replicas=0")
     wait_for("the provisioner to delete the new folder", lambda: not folders_on(machine))
-    assert folders_on(attic) == old_folders
+    assert folders_on(attic) == sorted(old_folders)
 
 
 def test_app_moves_to_talos_and_back_from_its_new_machine(two_machines):
@@ -74,6 +76,11 @@ def test_obstacles_are_refused_before_the_app_stops(two_machines):
     case.source.kubectl("cordon", "shed")
     assert case.blocking_checks(TASK) == ["volumes-can-change-machines"]
     case.source.kubectl("uncordon", "shed")
+
+    case.source.kubectl("expose", "--namespace=notes", "deployment/notes", "--name=direct", "--port=8080", "--type=NodePort")
+    case.source.kubectl("patch", "--namespace=notes", "service/direct", '--patch={"spec":{"externalTrafficPolicy":"Local"}}')
+    assert "Service direct (externalTrafficPolicy: Local) need that of shed" in case.migrate(f"preflight {TASK}")
+    case.source.kubectl("delete", "--namespace=notes", "service/direct")
 
     in_the_pod = ("exec", "--namespace=notes", "deployment/notes", "--", "sh", "-c")
     case.source.kubectl(*in_the_pod, "mkdir -p /srv/uploads && cp /data/notes.db /srv/uploads/other.db")

@@ -36,7 +36,9 @@ def accepts_failure(plan: Plan, app: App) -> bool:
 
 
 def failed_trials(plan: Plan, apps: list[App], why: str) -> CheckResult:
-    return judged(plan, [Finding(f"app/{app.name}", "trial") for app in apps], block(why, "repair it on K3s"))
+    return judged(
+        plan, [Finding(f"app/{app.name}", "trial") for app in apps], block(why, "if the cause is in the app's manifests or data, correct them on K3s")
+    )
 
 
 def for_the_question(subjects: Subjects, subject: Subject) -> list[str]:

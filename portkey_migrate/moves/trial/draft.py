@@ -144,7 +144,7 @@ def _pods(context: Context, side: Side) -> Iterator[tuple[ObjectKey, AppPod]]:
         workload = context.get(member.ref(side)).object if side == "target" else cleaned_copy(context, member)
         if workload is None:
             raise Blocked(f"Talos lacks {member.kind} {member.namespace}/{member.name}", hint=f"migrate preflight {arguments(context.subject)}")
-        for pod in pods_of(member, workload):
+        for pod in pods_of(member, workload, context.pods(member.ref("source"))):
             account = context.get(Ref(side, "ServiceAccount", pod.namespace, pod.spec.get("serviceAccountName") or "default")).object
             spec = {"imagePullSecrets": value_at(account, "imagePullSecrets") or [], **pod.spec}
             yield ObjectKey(member.kind, member.namespace, member.name), pod._replace(spec=spec)

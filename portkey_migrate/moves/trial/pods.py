@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from importlib.resources import files
 from typing import Any, NamedTuple
 
 from portkey_migrate.apps.workloads.pod_security import lifted_protections, needs_privileged, unsafe_sysctls
+from portkey_migrate.core.cluster.context import is_ready
 from portkey_migrate.core.cluster.workloads import STOPPED_LABEL, containers_of, is_device_folder
 from portkey_migrate.core.model import Member, value_at
 from portkey_migrate.data.copy.volume_copy import program_files, reserve
@@ -22,6 +23,7 @@ POD_NAME = "statefulset.kubernetes.io/pod-name"  # a label
 #: Seconds after which the kubelet ends the app's Pods, so that a kept or interrupted trial does not burden the live apps for days.
 LIFETIME = 2 * 3600
 _NOBODY = 65534
+_DNS_LABEL = re.compile(r"[a-z0-9-]{1,63}")  # the name of a Pod can have dots, but its field `hostname` cannot
 #: The sources of volumes that hold nothing from outside the namespace. Any other one is replaced, also one that Kubernetes adds later.
 _CONTAINED = ("emptyDir", "configMap", "secret", "downwardAPI", "projected", "image")
 #: With these, a Pod would have rights, displace others, take a device, or wait for a controller.
@@ -44,14 +46,14 @@ class AppPod(NamedTuple):
         return f"{self.name}.{self.spec['subdomain']}.{self.namespace}" if POD_NAME in self.labels and self.spec.get("subdomain") else ""
 
 
-def pods_of(member: Member, workload: Mapping[str, Any]) -> Iterator[AppPod]:
-    """Each Pod of a StatefulSet, because each has its own name and data. Of any other workload, one Pod stands for all."""
+def pods_of(member: Member, workload: Mapping[str, Any], on_k3s: Sequence[Mapping[str, Any]]) -> Iterator[AppPod]:
+    """Each Pod of a StatefulSet, because each has its own name and data. Of any other workload, one Pod stands for all of those `on_k3s`."""
     template = workload["spec"]["template"]
     labels, spec = value_at(template, "metadata.labels") or {}, template["spec"]
     networks = value_at(template, r"metadata.annotations.k8s\.v1\.cni\.cncf\.io/networks")
     lacks = ("its networks from Multus",) if networks else ()
     if member.kind != "StatefulSet":
-        yield AppPod(member.namespace, member.name, labels, spec, lacks)
+        yield AppPod(member.namespace, member.name, labels, _with_host_name(spec, on_k3s), lacks)
         return
     first = int(value_at(workload, "spec.ordinals.start") or 0)
     templates = [claim["metadata"]["name"] for claim in workload["spec"].get("volumeClaimTemplates") or ()]
@@ -62,6 +64,18 @@ def pods_of(member: Member, workload: Mapping[str, Any]) -> Iterator[AppPod]:
         own = {"hostname": name, "subdomain": workload["spec"].get("serviceName", ""), "volumes": [*claims, *others]}
         own_labels = {POD_NAME: name, "apps.kubernetes.io/pod-index": str(ordinal)}
         yield AppPod(member.namespace, name, {**labels, **own_labels}, {**spec, **own}, lacks)
+
+
+def _with_host_name(spec: Mapping[str, Any], on_k3s: Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:
+    """The copied data has the lock files of a running Pod, and many apps take over only a lock that has their own host name.
+
+    A fully qualified name contains the namespace, so it would differ anyway, and could get too long for the kubelet.
+    """
+    if not on_k3s or spec.get("hostname") or (spec.get("subdomain") and spec.get("setHostnameAsFQDN")):
+        return spec
+    holder = min(on_k3s, key=lambda pod: (not is_ready(pod), str(value_at(pod, "metadata.creationTimestamp"))))
+    name = holder["metadata"]["name"]
+    return {**spec, "hostname": name} if _DNS_LABEL.fullmatch(name) else spec
 
 
 def contained(pod: AppPod, copies: Mapping[str, str]) -> AppPod:

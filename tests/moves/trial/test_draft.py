@@ -21,9 +21,9 @@ DEFAULT = {"storageclass.kubernetes.io/is-default-class": "true"}
 DATA = Volume("wiki", "data", "wiki-data", "1Gi", "local-path", way="copy")
 
 
-def draft_of(*workloads, on_both=(), on_talos=(), **inventory):
+def draft_of(*workloads, on_both=(), on_k3s=(), on_talos=(), **inventory):
     platform = [service("kube-system", "kube-dns", clusterIP="10.96.0.10"), manifest("StorageClass//local", annotations=DEFAULT, provisioner="a/b")]
-    clusters = TwoClusters([*workloads, *on_both], [*platform, *workloads, *on_both, *on_talos])
+    clusters = TwoClusters([*workloads, *on_both, *on_k3s], [*platform, *workloads, *on_both, *on_talos])
     members = (Member(found["kind"], found["metadata"]["name"], 2, found["metadata"]["namespace"]) for found in workloads)
     return read_draft(clusters.context(AppInventory((), tuple(members), (), (), "", "", **inventory)), TRIAL, 5 * GIB)
 
@@ -194,3 +194,29 @@ def test_throwaway_copy_shares_no_helper_and_no_claim_with_the_real_one():
     assert {*real.helpers()}.isdisjoint(throwaway.helpers())
     assert throwaway.pod("target").namespace == TRIAL
     assert throwaway.claim_on("source") == "data" != throwaway.claim_on("target")
+
+
+def running(owner, name, created="2027-01-01T00:00:00Z", ready="True"):
+    pod = manifest(f"Pod/wiki/{name}", owner["spec"]["template"]["spec"], owner=owner, status={"conditions": [{"type": "Ready", "status": ready}]})
+    pod["metadata"]["creationTimestamp"] = created
+    return pod
+
+
+@pytest.mark.parametrize(
+    ("pods", "on_k3s", "hostname"),
+    [
+        ({}, [("wiki-new", "2027-01-02T00:00:00Z"), ("wiki-old",)], "wiki-old"),
+        ({}, [("wiki-ready", "2027-01-02T00:00:00Z"), ("wiki-locked-out", "2027-01-01T00:00:00Z", "False")], "wiki-ready"),
+        ({"subdomain": "wiki"}, [("wiki-x7k2p",)], "wiki-x7k2p"),
+        ({"hostname": "own"}, [("wiki-x7k2p",)], "own"),
+        ({"subdomain": "wiki", "setHostnameAsFQDN": True}, [("wiki-x7k2p",)], None),
+        ({}, [("wiki.v2-x7k2p",)], None),
+        ({}, [("w" * 64,)], None),
+        ({}, [], None),
+    ],
+    ids=["oldest", "ready", "subdomain", "own-name", "name-has-the-namespace", "dot", "too-long", "no-pod"],
+)
+def test_pod_has_the_host_name_of_the_one_that_runs_if_kubernetes_allows_that(pods, on_k3s, hostname):
+    app = workload("DaemonSet/wiki/wiki", pods={"containers": [{"name": "main", "image": "wiki:1"}], **pods})
+    (pod,) = draft_of(app, on_k3s=[running(app, *facts) for facts in on_k3s]).pods
+    assert (pod.name, pod.spec.get("hostname")) == ("wiki", hostname)

@@ -101,6 +101,15 @@ def test_kept_trial_of_a_forgotten_app_is_named_and_removed(case):
     wait_for("the end of the namespace", lambda: "namespace/pm-try-blog" not in leftovers(case))
 
 
+@with_policies
+@in_home("trials", "lock-with-host-name.yaml", trials=True)
+def test_lock_file_with_the_host_name_of_the_running_pod_does_not_fail_the_trial(case):
+    assert (case.source.volume_folder("torrents", "torrents") / "lock").read_text().startswith("torrents-")
+    assert "The trial of app/torrents passed" in case.migrate("advance app torrents --to protected -y")
+    assert case.served_by("http://torrents.home.arpa/") == "cellar"
+    assert case.faults() == []
+
+
 def deploy_drafts(case):
     """The app reads from its volume how it behaves on Talos."""
     script = (

@@ -14,6 +14,7 @@ If both are left out, the operator has to set the digest, and is asked before th
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import astuple
@@ -36,6 +37,7 @@ from portkey_migrate.core.steps import OnRollback, Step, inventory_of
 
 DIGESTS = "digests"  # a value of a result: by workload, what `running_tags` has returned
 _TAG = "pulled_tag"  # a value of the result of `PullTag`
+_DIGEST = re.compile(r"sha\d+:\w+")
 
 
 class NewerBuild(NamedTuple):
@@ -66,20 +68,23 @@ def newer_builds(context: Context, side: Side) -> list[NewerBuild]:
 
 
 def _builds_of(member: Member, context: Context, side: Side) -> Iterator[NewerBuild]:
-    """An image that only init containers have does not count: most are tools such as busybox, which many apps share."""
+    """Init containers count too, because they often convert the data."""
     key = ObjectKey(member.kind, member.namespace, member.name)
     recorded = _before_the_move(context, DIGESTS).get(str(key), {})
     compared = context.results.get("images-are-equal")  # it also has CronJobs, and the moves of earlier releases
-    ran = {*recorded.values(), *(str(compared.values.get("value")).split(", ") if compared else ())}
+    references = {*recorded.values(), *(str(compared.values.get("value")).split(", ") if compared else ())}
+    ran = set(filter(_DIGEST.fullmatch, references))
+    # For a workload without a Pod, that check has the tag. Nobody knows which build K3s has for it.
+    known_tags = {*recorded, *(tag for tag in member.tagged_images if tag not in references)}
     pods = context.pods(key.ref(side), ended=True) if ran else ()
     running = {image: found for image, found in digests_of(pods).items() if found not in ran}
     if not running:
         return
     spec = pod_spec(key.kind, with_own_template(context.get(key.ref("source")).object or {}))
-    for image in dict.fromkeys(container["image"] for container in spec.get("containers", ()) if keeps_old_build(container)):
+    for image in dict.fromkeys(container["image"] for container in containers_of(spec) if keeps_old_build(container)):
         for its_image, found in running.items():
             build = NewerBuild(key, image, found)
-            has_same_tag = build.tag == its_image.partition("@")[0] and build.tag in (*recorded, *member.tagged_images)
+            has_same_tag = build.tag == its_image.partition("@")[0] and build.tag in known_tags
             # Any other digest is a choice of the owner, which the comparison of the clusters names.
             is_replaceable = digest(image) in ("", found) or (digest(image) in ran and not digest(its_image))
             if has_same_tag and is_replaceable:

@@ -35,7 +35,9 @@ def moved(on_k3s=TAG, in_pod=TAG, runs=NEW, policy="IfNotPresent", deployed_by=(
     status = {"containerStatuses": [{"name": "main", "imageID": f"wiki@{runs}"}]}
     clusters.systems[side].put(manifest("Pod/wiki/wiki-0", pods_with(in_pod), owner=owner, status=status))
     volumes = (Volume("wiki", "data", "pvc-1", "1Gi", ""),)
-    inventory = AppInventory((), (Member(KEY.kind, "wiki", 1, "wiki"),), (), (), "", "", volumes=volumes, deployed_by=deployed_by)
+    inventory = AppInventory(
+        (), (Member(KEY.kind, "wiki", 1, "wiki", tagged_images=(TAG,)),), (), (), "", "", volumes=volumes, deployed_by=deployed_by
+    )
     results = {"starts-need-no-registry": ok(digests={str(KEY): {TAG: OLD}}, nodes_with_images={str(KEY): ["ran-it"]})}
     return replace(clusters.context(inventory), identity=clusters.systems, results=results, migration=SimpleNamespace(reached=lambda *_: True))
 
@@ -55,6 +57,28 @@ def test_workload_keeps_the_newer_digest(image):
     own = {"metadata": {}, "spec": pods_with(image)}
     local = local_template(own, [*replacements(own["spec"], {TAG: NEW}, ["ran-it"], [build.image])], "pm-0000-1")
     assert own_template(local)["spec"] == pods_with(f"{TAG}@{NEW}")
+
+
+def test_newer_build_of_an_init_container_keeps_its_digest():
+    context = moved()
+    pods = {"initContainers": pods_with(TAG)["containers"], "containers": [{"name": "web", "image": "web:1"}]}
+    owner = workload(str(KEY), pods=pods)
+    context.systems["source"].put(owner)
+    status = {"initContainerStatuses": [{"name": "main", "imageID": f"wiki@{NEW}"}]}
+    context.systems["target"].put(manifest("Pod/wiki/wiki-0", pods, owner=owner, status=status))
+    (build,) = newer_builds(context, "target")
+    local = local_template({"metadata": {}, "spec": pods}, [*replacements(pods, {TAG: NEW}, [], [build.image])], "pm-0000-1")
+    assert own_template(local)["spec"]["initContainers"][0]["image"] == f"{TAG}@{NEW}"
+
+
+@pytest.mark.parametrize(
+    ("compared", "is_newer"), [(TAG, False), (f"sha256:db, {TAG}", False), (OLD, True)], ids=["off", "off-beside-a-running-one", "ran"]
+)
+def test_build_is_newer_only_if_the_one_of_k3s_is_known(compared, is_newer):
+    """For a workload without a Pod, `images-are-equal` has compared the tags."""
+    context = moved()
+    context.results = {"images-are-equal": ok(value=compared), "starts-need-no-registry": ok(digests={str(KEY): {}})}
+    assert bool(newer_builds(context, "target")) == is_newer
 
 
 def test_each_node_with_the_older_build_pulls_the_tag():

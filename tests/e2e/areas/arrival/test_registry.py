@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.e2e.case import CASES
-from tests.e2e.shared_home import in_home
+from tests.e2e.shared_home import Renamed, in_home
 from tests.e2e.site.network import run
 from tests.e2e.site.waiting import wait_for
 
@@ -163,6 +163,26 @@ def test_rollback_starts_the_newer_build_that_the_owner_has_pulled_on_talos(case
     case.site.registry.move_tag(app, "latest", NEWER="2")
     case.migrate(f"rollback app {app} -y")
     assert digests(case.source, app) == [newer]
+
+
+def deploy_switched_off(case):
+    Renamed("notes", "world")(case)
+    case.source.wait_for_workloads("world")
+    case.source.kubectl("scale", "--namespace=world", "deployment/world", "--replicas=0")
+    wait_for("the end of its Pod", lambda: not pods(case.source, "world"))
+
+
+@in_home("images", deploy_switched_off, users=False)
+def test_app_that_has_started_only_on_talos_is_not_said_to_have_a_newer_build(case):
+    case.migrate("advance app world --to protected -y")
+    case.target.kubectl("scale", "--namespace=world", "deployment/world", "--replicas=1")
+    wait_for("the app on Talos", lambda: digests(case.target, "world"))
+
+    said = case.migrate("rollback app world", answer=lambda _: "y")
+
+    assert "newer build" not in said
+    assert "older build" not in said
+    assert case.reports.apps()["world"]["state"] == "prepared"
 
 
 def builds_of_notes(cluster):

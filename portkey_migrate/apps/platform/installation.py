@@ -256,4 +256,5 @@ DOWNLOAD_CHARTS_TASK = Method(
     nothing_to_undo,
     words={"moves": "downloads the Helm charts of the plan, and compares them with K3s", "back": "the charts stay in state/charts/", "data": "none"},
     kind="task",
+    needs_k3s=True,
 )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from portkey_migrate.apps.assignment.reading import unassigned_objects
 from portkey_migrate.apps.nodes.node_liveness import KEPT_OBSERVATIONS
 from portkey_migrate.apps.platform import platforms
+from portkey_migrate.apps.platform.installation import DOWNLOAD_CHARTS_TASK, charts_of_plan
 from portkey_migrate.apps.platform.provided import look_ahead
 from portkey_migrate.core import items
 from portkey_migrate.core.cluster.context import Context
@@ -248,7 +249,7 @@ class Subjects:
         if method.expires_with_rollback and newest is not None and self._rolled_back_since(newest):
             return True
         if not method.expiry_checks:
-            return False
+            return method is DOWNLOAD_CHARTS_TASK and newest is not None and self._lacks_a_chart(subject, newest)
         at = self.context(subject).refresh()
         return not all(registry.check_by_id(id_).run(at).passes for id_ in method.expiry_checks)
 
@@ -260,6 +261,13 @@ class Subjects:
         """Whether an app was rolled back after a transition."""
         apps = [subject.id for subject in self.journal.subjects() if subject.serves and subject.kind == "app"]
         return any(move.direction == "back" and move.id > earlier.id for id_ in apps for move in self.journal.transitions(id_))
+
+    def _lacks_a_chart(self, subject: Subject, download: Transition) -> bool:
+        """Whether the plan has yet to install a chart with a command that a download did not have."""
+        downloaded = [stored_items.from_data(row.item) for row in self.journal.rows(download.id)]
+        task = self.entry(subject)
+        charts = charts_of_plan(task) if isinstance(task, Task) else []
+        return any(chart not in downloaded and not self.reached(f"task/{chart.task}", "done") for chart in charts)
 
     def others_have_stopped(self, subject: Subject) -> bool:
         """Whether the downtime of all apps together has begun with another app."""

@@ -1,5 +1,7 @@
 """What `migrate` derives from a command that installs a chart."""
 
+from dataclasses import replace
+
 import pytest
 
 from portkey_migrate.commands.session.session import load_plan
@@ -59,3 +61,24 @@ def test_download_is_tried_three_times_if_its_connection_fails(console, failures
     console.machine.events = ["disconnected"] * failures
     assert isinstance(console.advance(), RolledBack) != succeeds
     assert [words[1] for words in console.machine.ran] == ["template"] * 3
+
+
+@pytest.mark.parametrize(("is_installed", "downloads"), [(False, 2), (True, 0)])
+def test_download_is_repeated_for_a_chart_that_the_plan_gets_later(console, is_installed, downloads):
+    first = console.task
+    later = replace(first, name="install-later")
+    download = Task("download-charts", "download-charts")
+    console.other_tasks = [first]
+    console.task = download
+    console.advance()
+    assert "nothing to do" in str(console.advance().lines)
+
+    console.other_tasks = [first, later, download]
+    if is_installed:
+        console.task = later
+        assert console.advance().state == "done"
+    console.task = download
+    console.machine.ran.clear()
+    for _ in range(2):
+        assert console.advance().state == "done"
+    assert [words[1] for words in console.machine.ran].count("template") == downloads

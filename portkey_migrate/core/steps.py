@@ -15,6 +15,7 @@ from typing import Any, ClassVar, dataclass_transform
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.errors import Blocked, LogExcerpt, SendRefused, UnknownName
+from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.model import AppInventory, Change, Fields, Observation, Ref, effects
 from portkey_migrate.core.model.results import CheckResult, not_yet, ok
 from portkey_migrate.core.model.stored_values import OtherFieldsError, decode
@@ -221,7 +222,7 @@ class Step(_Dataclass):
             )
         )
 
-    def fix_for(self, refusal: SendRefused) -> str:
+    def fix_for(self, refusal: SendRefused) -> Fixes:
         """What the operator can do about a refused call, if the system's own words do not say that."""
         return ""
 

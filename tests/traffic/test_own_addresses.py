@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.objects.copying import CopyObject
@@ -164,7 +165,17 @@ def test_copy_is_created_with_the_node_ports_that_talos_can_give():
 @pytest.mark.parametrize("step", [KeepNodePorts("wiki", "wiki"), CopyObject("Service", "wiki", "wiki")])
 def test_only_a_reserved_node_port_is_worth_a_later_attempt(step):
     assert "Try again then" in step.fix_for(SendRefused(422, "Invalid", "Invalid value: 30053: provided port is already allocated"))
-    assert not step.fix_for(SendRefused(422, "Invalid", "Invalid value: 53: provided port is not in the valid range"))
+    assert not step.fix_for(SendRefused(422, "Invalid", "Invalid value: 70000: must be between 1 and 65535, inclusive"))
+
+
+@pytest.mark.parametrize(("number", "wider"), [(5678, "5678-32767"), (40000, "30000-40000")])
+def test_node_port_outside_the_range_gets_the_patch_that_widens_it(number, wider):
+    refusal = SendRefused(
+        422, "Invalid", f"Invalid value: {number}: provided port is not in the valid range. The range of valid ports is 30000-32767"
+    )
+    _, *lines = KeepNodePorts("wiki", "wiki").fix_for(refusal)
+    assert yaml.safe_load("\n".join(line.to_copy for line in lines)) == {"cluster": {"apiServer": {"extraArgs": {"service-node-port-range": wider}}}}
+    assert f"`service-node-port-range: {wider}`" in CopyObject("Service", "wiki", "wiki").fix_for(refusal)
 
 
 @pytest.mark.parametrize(

@@ -5,17 +5,22 @@ A copy is created with them, because a later change can meet that of a load bala
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
+from portkey_migrate.apps.nodes.talos_nodes import patch_lines
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.errors import Blocked, SendRefused
+from portkey_migrate.core.hints import FileEdit, Fix
 from portkey_migrate.core.model import Fields, Ref, value_at
 from portkey_migrate.core.model.inventory import TCP
 
 _DEFAULT_RANGE = range(30000, 32768)
 _ANY_PORT = range(1, 65536)
+_RANGE_FLAG = "service-node-port-range"
+_OUTSIDE_THE_RANGE = re.compile(r"(\d+): provided port is not in the valid range\. The range of valid ports is (\d+)-(\d+)")
 
 
 def node_ports_in_use(context: Context, side: str = "target") -> dict[int, str]:
@@ -83,10 +88,26 @@ def with_node_ports(service: Ref, content: Fields, context: Context) -> Fields:
 
 
 def fix_for_node_port(refusal: SendRefused) -> str:
-    """The remedy if Talos refuses a node port that was free when the change was made."""
+    """The remedy if Talos refuses a node port that was free when the change was made, or that is outside its range."""
+    if wider := _wider_range(refusal):
+        return f"add `{_RANGE_FLAG}: {wider}` to `cluster.apiServer.extraArgs` of each Talos control plane node, or the range of K3s if that is wider"
     if "port is already allocated" not in refusal.message:
         return ""
     return (
         "Kubernetes keeps a node port reserved if two changes of a Service meet, and frees it within 10 minutes. Try again then. "
         "If another Service on Talos has taken the port, give that one another `nodePort`"
     )
+
+
+def patch_for_node_port(refusal: SendRefused) -> list[Fix]:
+    """The patch for Talos if a node port is outside its range. A dry run does not show that (facts/kubernetes#the-range-of-node-ports)."""
+    if not (wider := _wider_range(refusal)):
+        return []
+    advice = "apply this patch to each Talos control plane node with `talosctl patch machineconfig`. If K3s has a wider range, use that one:"
+    return [FileEdit(advice), *patch_lines({"cluster": {"apiServer": {"extraArgs": {_RANGE_FLAG: wider}}}})]
+
+
+def _wider_range(refusal: SendRefused) -> str:
+    """The range of Talos with the refused port in it; "" for any other refusal."""
+    found = _OUTSIDE_THE_RANGE.search(refusal.message)
+    return f"{min(found.groups(), key=int)}-{max(found.groups(), key=int)}" if found else ""

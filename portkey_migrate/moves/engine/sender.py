@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD, MARK_FIELD
 from portkey_migrate.core.errors import (
@@ -23,7 +23,7 @@ from portkey_migrate.core.errors import (
 )
 from portkey_migrate.core.items import Undo, step_of
 from portkey_migrate.core.model import Change, Fields, Observation, Ref
-from portkey_migrate.core.model.results import CheckResult, block, ok, unknown
+from portkey_migrate.core.model.results import NEEDS_ACTION, CheckResult, block, ok, unknown
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
 from portkey_migrate.journal.rows import Row
 from portkey_migrate.moves import registry
@@ -140,7 +140,9 @@ class Sender:
             return self.run.journal.reply(row, "no-reply", doubt_until)
         except SendRefused as error:
             self.run.journal.reply(row, f"refused {error.status}")
-            result = block(str(error), step_of(item).fix_for(error), reason=error.reason)
+            fix = step_of(item).fix_for(error)
+            needs_action: dict[str, Any] = {NEEDS_ACTION: "Follow the fix before you try again."} if fix else {}
+            result = block(str(error), fix, reason=error.reason, **needs_action)
             raise NotVerified(f"{row.name}: {error}", step=row.name, result=result) from None
         if sending.call == "create" and uid:
             self.run.journal.record_uid(row.transition, row.n, sending.ref, uid)

@@ -12,10 +12,11 @@ from typing import ClassVar
 
 from portkey_migrate.apps.gitops.argocd.engine import TRACKED_BY
 from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.objects.node_ports import fix_for_node_port, node_port_for
+from portkey_migrate.apps.objects.node_ports import fix_for_node_port, node_port_for, patch_for_node_port
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.names import MADE_BY_FIELD
 from portkey_migrate.core.errors import Blocked, NotServed, SendRefused
+from portkey_migrate.core.hints import Fixes
 from portkey_migrate.core.items import Item, undo
 from portkey_migrate.core.model import CLUSTERS, AppInventory, Change, Fields, Observation, OpenPort, Ref, Side, flatten, value_at
 from portkey_migrate.core.model.changes import annotation_path
@@ -108,8 +109,8 @@ class KeepNodePorts(_OfService):
             return warn(f"Service {self.namespace}/{self.service} has another node port on Talos, where {', '.join(lost)} is in use")
         return result
 
-    def fix_for(self, refusal: SendRefused) -> str:
-        return fix_for_node_port(refusal)
+    def fix_for(self, refusal: SendRefused) -> Fixes:
+        return patch_for_node_port(refusal) or fix_for_node_port(refusal)
 
 
 class KeepExternalIps(_OfService):

@@ -132,11 +132,12 @@ class Cluster(ClusterApi):
         else:
             self._start_server("etcd", "--unsafe-no-fsync", data_dir=self.machine.var / "lib/etcd", log_level="warn")
 
-    def _start_api_server(self):
+    def _start_api_server(self, *flags):
         folder, distribution = self.folder, self.distribution
         self._start_server(
             "kube-apiserver",
             *distribution.version_flags,
+            *flags,
             admission_control_config_file=self._write_admission(),
             advertise_address=self.machine.address,
             allow_privileged="true",
@@ -156,6 +157,12 @@ class Cluster(ClusterApi):
             tls_private_key_file=folder / "server.key",
             token_auth_file=folder / "tokens.csv",
         )
+
+    def restart_api_server(self, *flags):
+        """The flags last until its next start."""
+        self.machine.stop("kube-apiserver")
+        self._start_api_server(*flags)
+        wait_for(f"the API server of {self.machine.name}", lambda: self.request("GET", "/readyz").ok)
 
     def start(self):
         """Starts the server with its components, or starts it again, and waits until it is ready."""

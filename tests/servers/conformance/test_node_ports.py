@@ -5,7 +5,7 @@ from contextlib import closing
 import pytest
 
 from portkey_migrate.apps.objects.copying import CopyObject
-from portkey_migrate.core.errors import Conflict
+from portkey_migrate.core.errors import Conflict, SendRefused
 from portkey_migrate.core.model import Change, Observation, Ref
 from portkey_migrate.systems.kube.api import Kube
 from portkey_migrate.systems.local.real import RealClock, RealTransport
@@ -75,3 +75,14 @@ def test_number_that_two_ports_share_follows_the_creation(talos):
     run(COPY, context)
     run(KEEP, context)
     assert node_ports(talos) == [30053, 30053]
+
+
+def test_only_a_real_request_shows_the_range(talos):
+    ports = [{**DNS[0], "nodePort": 5678}]
+    service = {"metadata": {"name": "wiki"}, "spec": {"type": "NodePort", "ports": ports}}
+    assert talos.call_once("POST", "/api/v1/namespaces/wiki/services?dryRun=All", service, 60).ok
+    context = context_with(ports, talos)
+    run(COPY, context)
+    with pytest.raises(SendRefused) as refusal:
+        run(KEEP, context)
+    assert 'service-node-port-range: "5678-32767"' in str(KEEP.fix_for(refusal.value)[-1])

@@ -21,6 +21,7 @@ UNCONFINED = {"seccompProfile": {"type": "Unconfined"}}
 #: A command goes on after a backslash, and inside quotes.
 COMMAND = re.compile(r"^ +(kubectl (?:'[^']*'|\\\n|[^'\n])+)", re.MULTILINE)
 PATCH = re.compile(r"^( +)machine:\n(?:\1 .*\n)+", re.MULTILINE)
+CLUSTER_PATCH = re.compile(r"^( +)cluster:\n(?:\1 .*\n)+", re.MULTILINE)
 
 
 def screen(case, command, status=3):
@@ -76,6 +77,26 @@ def test_accepted_cut_is_real_and_no_trial_hides_it(case):
     case.migrate("advance app shelf --to protected -y")
     assert case.served_by("http://shelf.home.arpa/") == "cellar"
     assert "called" not in ask("GET", "http://shelf.home.arpa/call?patience=5").content
+
+
+def deploy_flows(case):
+    """The Service keeps its port. With the wider range, those of later tests would get low ports by chance."""
+    case.source.restart_api_server("--service-node-port-range=1024-32767")
+    case.apply("node-port-below-the-range.yaml")
+    case.source.restart_api_server()
+
+
+@in_home("ordinary", deploy_flows, users=False)
+def test_node_port_below_the_range_of_talos_moves_after_the_printed_patch(case, request):
+    refusal = screen(case, "advance app flows --to protected -y", status=6)
+    assert "No action is needed" not in " ".join(refusal.split())
+    patch = yaml.safe_load(textwrap.dedent(CLUSTER_PATCH.search(refusal)[0]))
+
+    request.addfinalizer(case.target.restart_api_server)
+    case.target.restart_api_server(*(f"--{name}={value}" for name, value in patch["cluster"]["apiServer"]["extraArgs"].items()))
+    case.migrate("advance app flows --to protected -y")
+
+    assert case.served_by(f"http://{case.target.machine.address}:5678/") == "cellar"
 
 
 @pytest.fixture

@@ -29,6 +29,7 @@ from portkey_migrate.core.model.tasks import ROLLING
 from portkey_migrate.core.steps import inventory_of
 from portkey_migrate.core.text import listed
 from portkey_migrate.traffic.addresses.checks import POD_ON_EACH_NODE, dropped_by_cilium
+from portkey_migrate.traffic.addresses.closed_ports import closed_ports
 from portkey_migrate.traffic.addresses.pools import ipv4_network
 
 _API_SERVER = ObjectKey("Service", "default", "kubernetes")
@@ -216,9 +217,9 @@ def _keeps_its_address(service: str, address: str, assignment: Assignment, conte
     return is_copied and is_free_on_talos(address, context)
 
 
-@check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=_CONNECTIONS)
+@check(blocks=False, real_case=_LOSSES_CASE, reads=("source",), sources=f"{_CONNECTIONS}, facts/cilium#the-range-of-node-ports")
 def app_needs_no_host_port(context: Context) -> CheckResult:
-    """No workload of the app serves at a port of its node, where nothing can forward its clients."""
+    """No workload of the app serves at a port of its node, where nothing can forward its clients, and Cilium closes no port of the app."""
     inventory = inventory_of(context)
     if inventory.strategy != ROLLING:
         return skip("each machine keeps its address", cluster="source")
@@ -227,6 +228,9 @@ def app_needs_no_host_port(context: Context) -> CheckResult:
         on_nodes = [f"{member.kind} {member.name}" for member in members]
         what = f"with hostNetwork or a hostPort, clients of {listed(on_nodes)} need the address of a node of Talos after the switchover"
         problems.append(report(context, "host-ports", [member.label for member in members], f"{what}, and the old one after a rollback"))
+    assignment = read_assignment(context, context.app)
+    own = {key for key, place in assignment.places.items() if context.subject.removeprefix("app/") in place.apps}
+    problems += closed_ports(context, assignment, lambda holder: context.subject if holder in own else "")
     return counted(problems, "the app opens no port of a node", "source")
 
 

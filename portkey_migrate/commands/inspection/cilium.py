@@ -1,9 +1,9 @@
-"""What the Cilium of a new Talos needs in one home: the Gateways that Cilium serves on K3s, and Services for Pods that forward packets."""
+"""What the Cilium of a new Talos needs in one home: the Gateways of K3s, Services for Pods that forward packets, and ports of the nodes."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
 
 from portkey_migrate.apps.assignment.objects import Object, annotations_of
@@ -13,15 +13,18 @@ from portkey_migrate.apps.objects.copying import DEFINITION
 from portkey_migrate.apps.objects.object_rules import cleaned
 from portkey_migrate.apps.workloads.essential_programs import VPN
 from portkey_migrate.commands.inspection.addresses import kept, serves_at_nodes
-from portkey_migrate.commands.inspection.contents import Contents
 from portkey_migrate.commands.inspection.home import Home
+from portkey_migrate.commands.inspection.networks import cilium_settings
 from portkey_migrate.core.cluster.programs import image_name
 from portkey_migrate.core.model import flatten, unflatten, value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.model.versions import numbers
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import entry
+from portkey_migrate.systems.cilium import USUAL_NODE_PORTS
 from portkey_migrate.systems.helm import address_requests, texts_in
+from portkey_migrate.traffic.addresses.closed_ports import ports_of_nodes, value_that_opens
+from portkey_migrate.traffic.addresses.pools import addresses_of_machines
 
 GATEWAYS_FILE = "talos/gateways.yaml"
 CLASS_SETTINGS = "CiliumGatewayClassConfig.cilium.io"
@@ -43,10 +46,6 @@ _FOR_FORWARDERS = "bpf-lb-sock-hostns-only"
 _FORWARDS = re.compile(f"{VPN}|istio/|linkerd/|kubevirt/")
 
 
-def _settings(contents: Contents) -> Mapping[str, str]:
-    return next((found.get("data") or {} for found in contents.all("ConfigMap") if found["metadata"]["name"] == "cilium-config"), {})
-
-
 def _typed(text: str) -> bool | int | str:
     if text in ("true", "false"):
         return text == "true"
@@ -55,13 +54,16 @@ def _typed(text: str) -> bool | int | str:
 
 def values_of_the_home(home: Home) -> str:
     """The lines that talos/cilium.yaml has beyond those of each home."""
-    settings = _settings(home.source)
+    settings = cilium_settings(home.source)
     lines = []
     if gateways(home):
         lines += ["gatewayAPI: # as on K3s", "  enabled: true", '  gatewayClass: { create: "false" } # a task copies the classes of K3s']
         lines += [f"  {entry(name, _typed(settings[key]))}" for key, name in _GATEWAY_VALUES.items() if settings.get(key)]
     if _forwarders(home) or settings.get(_FOR_FORWARDERS) == "true":
         lines.append("socketLB: { hostNamespaceOnly: true } # else what a Pod forwards, as that of a VPN does, reaches no Service")
+    ports = ports_of_nodes(home.assignment, addresses_of_machines(home.assignment), serves_at_nodes=serves_at_nodes(home))
+    if closed := [str(number) for number in sorted({port.number for port in ports}) if number in USUAL_NODE_PORTS]:
+        lines.append(f"{value_that_opens(ports, home.assignment)} # else Cilium keeps port {listed(closed)} of the nodes closed")
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -76,10 +78,10 @@ def _forwarders(home: Home) -> list[str]:
 
 
 def doubts(home: Home) -> Iterator[str]:
-    on_talos = _settings(home.on_talos)
+    on_talos = cilium_settings(home.on_talos)
     if on_talos.get("kube-proxy-replacement") == "true" and on_talos.get(_FOR_FORWARDERS) != "true" and (names := _forwarders(home)):
         yield f"On Talos, packets that {listed(names)} forwards reach no Service, until Cilium has the value `socketLB.hostNamespaceOnly: true`."
-    if gateways(home) and _settings(home.source).get("gateway-api-hostnetwork-enabled") == "true":
+    if gateways(home) and cilium_settings(home.source).get("gateway-api-hostnetwork-enabled") == "true":
         yield "The Gateways listen on the network of the nodes of K3s. On Talos each gets a Service of type LoadBalancer instead."
     if names := [f"{key.namespace}/{key.name}" for key in with_new_addresses(home)]:
         yield f"Gateway {listed(names)} asks for an address of K3s. Talos gets it without that request, from {GATEWAYS_FILE}."

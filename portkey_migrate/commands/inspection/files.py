@@ -24,6 +24,7 @@ from portkey_migrate.commands.inspection.home import Home, describe, left_out
 from portkey_migrate.commands.inspection.machine_settings import Setting, common_settings, own_settings
 from portkey_migrate.commands.inspection.machines import Machine
 from portkey_migrate.commands.inspection.memory import memory_lines
+from portkey_migrate.commands.inspection.networks import networks_of
 from portkey_migrate.commands.inspection.order import SOAK
 from portkey_migrate.commands.inspection.order_patches import order_files
 from portkey_migrate.commands.inspection.phases import Phase, Row, phases
@@ -40,6 +41,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide, entry, one_of, value
 from portkey_migrate.machines.talos.disks import disk_for, image_bytes
 from portkey_migrate.systems.talos.documents import SCHEMATIC
+from portkey_migrate.systems.talos.network import K3S_PODS
 
 _WIDTH = 100  # of a row that is written in one line
 _SMALLEST_DISK = 50  # GiB
@@ -154,6 +156,8 @@ _WITHOUT_PROXMOX = (
 
 
 def _k3s(home: Home) -> Iterator[str]:
+    if home.converts_machines and (pods := str(networks_of(home.source).pods)) != K3S_PODS:
+        yield entry("pods", pods, "Talos gets none of the routes that the nodes have to this CIDR")
     if home.zone_of_k3s:
         yield entry("timezone", home.zone_of_k3s, "of its server; CronJobs and Pods that follow it keep it on Talos")
     if vms := {machine.name: machine.vm for machine in home.machines if machine.vm and machine not in home.converted}:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import NamedTuple
 
@@ -35,10 +35,15 @@ class Choice(NamedTuple):
     why_other: str = ""  # why it is not that of K3s
 
 
+def cilium_settings(cluster: Contents) -> Mapping[str, str]:
+    """The ConfigMap `cilium-config`. It is empty without Cilium."""
+    return next((found.get("data") or {} for found in cluster.all("ConfigMap") if found["metadata"]["name"] == "cilium-config"), {})
+
+
 def networks_of(cluster: Contents) -> Networks:
     """An option of K3s tells the exact size. Cilium can give the Pods addresses from a pool of its own."""
     nodes = cluster.all("Node")
-    cilium = next((found.get("data") or {} for found in cluster.all("ConfigMap") if found["metadata"]["name"] == "cilium-config"), {})
+    cilium = cilium_settings(cluster)
     pool = networks_in(cilium.get("cluster-pool-ipv4-cidr", "")) if cilium.get("ipam") == "cluster-pool" else []
     pods = [*pool, *_option(nodes, "cluster-cidr"), *map(widened, networks_of_nodes(nodes)), _DEFAULT_PODS]
     told = [value_at(found, "spec.cidrs") for found in cluster.all("ServiceCIDR") if found["metadata"]["name"] == "kubernetes"]
@@ -56,6 +61,8 @@ def choose_for_talos(k3s: Contents, *, run_together: bool) -> tuple[Choice, Choi
     outside = [*_addresses_outside(k3s)]
     announced = [run_together and _is_announced(k3s, use) for use in range(len(of_k3s))]
     reasons = [_why_other(network, outside, is_announced=is_announced) for network, is_announced in zip(of_k3s, announced, strict=True)]
+    if run_together and _shows_pod_addresses(k3s):
+        reasons[0] = reasons[0] or f"the Pods of K3s use {of_k3s.pods} in your network without masquerading"
     if of_k3s.pods.overlaps(of_k3s.services):
         reasons[0] = reasons[0] or f"{of_k3s.pods} of K3s overlaps its Service network"
     taken = [*outside, *(network for network in of_k3s if network.prefixlen >= _DEFAULT_PODS.prefixlen)]
@@ -75,6 +82,18 @@ def _addresses_outside(k3s: Contents) -> Iterator[IPv4Network]:
     """Those of the machines and of load balancers."""
     yield from networks_in(str([value_at(node, "status.addresses") for node in k3s.all("Node")]))
     yield from networks_in(str([*map(published_addresses, k3s.all("Service"))]))
+
+
+def _shows_pod_addresses(k3s: Contents) -> bool:
+    """Whether a Pod of K3s can reach Talos with its own IP address. Talos would send the answer to its own Pods (facts/cilium#masquerading)."""
+    cilium = cilium_settings(k3s)
+    if cilium.get("enable-ipv4-masquerade") == "false" or cilium.get("enable-ip-masq-agent") == "true":
+        return True
+    nodes = networks_in(str([value_at(node, "status.addresses") for node in k3s.all("Node")]))
+    if any(any(map(native.overlaps, nodes)) for native in networks_in(cilium.get("ipv4-native-routing-cidr", ""))):
+        return True
+    of_calico = (k3s.cluster[key].get("spec") or {} for key in k3s.cluster if short_kind(key) == "IPPool" and "calico" in key.kind)
+    return any(networks_in(str(pool.get("cidr"))) and not pool.get("natOutgoing") and not pool.get("disabled") for pool in of_calico)
 
 
 def _is_announced(k3s: Contents, use: int) -> bool:

@@ -15,6 +15,7 @@ from portkey_migrate.core.model import value_at
 from portkey_migrate.core.model.changes import ObjectKey
 from portkey_migrate.core.text import listed
 from portkey_migrate.core.yaml_writer import decide
+from portkey_migrate.systems.talos.network import gateway
 from portkey_migrate.traffic.addresses import pools
 from portkey_migrate.traffic.addresses.pools import Pool, Range, address_range, network_of, ranges_of
 
@@ -39,6 +40,9 @@ class FreeRanges:
         machines = [found for machine in home.machines for found in address_range([machine.address])]
         self._of_machines = next((first for first, _ in machines), None)
         self._used = [*machines, *(found for pool in _pools_of_k3s(home) for found in ranges_of(pool.manifest))]
+        gateways = (gateway(machine.facts.hardware, machine.address) for machine in home.machines)
+        for address in (*home.api_addresses, *gateways):
+            self._used += address_range([address])
         for service in home.source.all("Service"):
             self._used += address_range(published_addresses(service))
 

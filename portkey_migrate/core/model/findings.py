@@ -90,6 +90,9 @@ FINDINGS: dict[str, Row] = {
     "older-build": Risk(7, "another build of an image on the node to which a volume returns", "image"),
     "path-pattern": Loss(7, "the directory name by which a PVC that is created again finds its data, if it goes to another node", "PVC"),
     "pull-without-dns": Risk(7, "a DNS server that pulls its image at each start, if its volume goes to another node", "workload"),
+    "node-port-range": Loss(7, "a `hostPort`, or a port of a Service at a node's IP address, that Cilium reserves for node ports", "port"),
+    "vlan-filter": Risk(7, "a VLAN whose traffic Cilium drops", ""),
+    "pool-overlap": Risk(7, "a load balancer pool that contains a VIP, or the IP address of a node, a gateway or a Service of K3s", "address"),
 }
 
 

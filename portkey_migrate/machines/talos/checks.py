@@ -51,6 +51,8 @@ from portkey_migrate.systems.talos.configuration import Setup
 from portkey_migrate.systems.talos.documents import GUEST_AGENT, SCHEMATIC, documents_of
 from portkey_migrate.systems.talos.private_folder import private_copy_command
 from portkey_migrate.systems.talos.talosctl import download
+from portkey_migrate.traffic.addresses.overlaps import addresses_in_pools
+from portkey_migrate.traffic.network_needs import counted
 
 _BOOT, _INSTALL = 900.0, 1800.0  # seconds to start from the ISO; to download the image, install it and restart
 _ETCD_SIZE, _SHOWN = 3, 8
@@ -490,7 +492,7 @@ def _ends_cluster(context: Context, name: str) -> CheckResult:
 
 @check(scenario="virtual-address-on-both-clusters", sources="facts/talos#an-address-of-its-own")
 def addresses_have_one_owner(context: Context) -> CheckResult:
-    """No IP address is used by both clusters: the virtual addresses of the plan, and the nodes and load balancers that the clusters report."""
+    """No VIP, node or load balancer has an IP address that the other cluster uses, or that a pool could give to a Service."""
     owners: dict[str, dict[str, str]] = {}
     for side in ("source", "target"):  # the virtual address of the target is planned before it exists
         for address, what in _addresses(context, side):
@@ -503,7 +505,7 @@ def addresses_have_one_owner(context: Context) -> CheckResult:
     if twice:
         why = "; ".join(f"{address}: {sides['source']} on K3s and {sides['target']} on Talos" for address, sides in sorted(twice.items()))
         return block(f"both clusters use {why}", "give one of them another address, or remove it there", **values)
-    return ok(f"no address is used by both clusters ({len(owners)} checked)", **values)
+    return counted([*addresses_in_pools(context)], f"no address is used by both clusters ({len(owners)} checked)", "both")
 
 
 def _addresses(context: Context, side: str) -> Iterator[tuple[str, str]]:

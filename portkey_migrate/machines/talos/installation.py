@@ -42,6 +42,7 @@ from portkey_migrate.core.text import shell_line
 from portkey_migrate.machines.k3s import dhcp
 from portkey_migrate.machines.talos import boards, links
 from portkey_migrate.machines.talos.discovery import address_of, control_plane_addresses, hardware_of, other_owner_of_mac, survey
+from portkey_migrate.machines.talos.vlan_filter import filtered_vlans
 from portkey_migrate.systems.k3s.hardware import WIFI
 from portkey_migrate.systems.k3s.hosts import hosts_of
 from portkey_migrate.systems.k3s.k3s_service import read_mappings
@@ -135,7 +136,7 @@ def _iso_of(context: Context, node: Node) -> str:
 @check(
     real_case=f"{_CASES}::test_network_that_talos_would_not_get_is_refused",
     reads=("hosts", "source"),
-    sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers, facts/k3s#dhcp-servers",
+    sources="facts/talos#the-network-of-a-machine, facts/k3s#time-servers, facts/k3s#dhcp-servers, facts/cilium#vlans",
 )
 @of_each_machine
 def network_fits_talos(context: Context, node: Node, address: str, hardware: Hardware) -> Iterator[CheckResult]:
@@ -144,6 +145,7 @@ def network_fits_talos(context: Context, node: Node, address: str, hardware: Har
     yield from _wifi(context.plan, node, address, hardware)
     yield from _mac(context.plan, node, address, hardware)
     yield from dhcp.stopped_servers(context, node, address, hardware)
+    yield from filtered_vlans(context, node)
     if node.config:
         yield skip(f"your own machine configuration has the network of {node.name}")
         return

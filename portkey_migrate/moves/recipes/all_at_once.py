@@ -54,6 +54,7 @@ def _begin(task: Task, inventory: None) -> Recipe:
     )
     # What would stop the first machine is found while all apps still run.
     before = (
+        "addresses-have-one-owner",
         "exports-are-elsewhere",
         "talosctl-has-the-machines-version",
         "talos-configuration-is-valid",

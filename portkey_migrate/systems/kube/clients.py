@@ -46,4 +46,5 @@ class Client:
 
 KUBECTL = Client("kubectl")
 FLUX_CLI = Client("flux")
+HELM_CLI = Client("helm", "--kube-context")
 VELERO_CLI = Client("velero", "--kubecontext")

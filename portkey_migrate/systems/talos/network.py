@@ -19,7 +19,9 @@ from portkey_migrate.systems.talos.documents import Document, documents_in
 
 # ---- cards ----
 
-_K3S_PODS = "10.42.0.0/16"
+K3S_PODS = "10.42.0.0/16"
+#: Nodes get their parts of a Pod CIDR from its beginning. The rest of a larger one, such as 10.0.0.0/8 of Cilium, can have networks of the owner.
+_USED_BY_NODES = 16
 _LINK_DOCUMENTS = ("LinkAliasConfig", "LinkConfig", "BondConfig", "BridgeConfig", "VLANConfig", "DHCPv4Config")
 _DEFAULT = "default"
 _USUAL_MTU = 1500
@@ -92,13 +94,15 @@ def cards(hardware: Hardware, address: str, plan: Plan) -> list[dict[str, Any]]:
     """What each card gets besides the node's address and its gateway, the main card first: {mac, mtu, addresses, routes, dhcp}."""
     used = used_cards(hardware, address)
     default = gateway(hardware, address)
+    # A plan of 0.4.0 has the Pod CIDR of K3s only as that of Talos.
+    pods = [plan.source.facts.get("pods") or K3S_PODS, *filter(None, [plan.target.facts.get("pods")])]
     return [
         {
             "mac": link.mac,
             "mtu": link.mtu if link.mtu != _USUAL_MTU else 0,
             "dhcp": link.leased and link is not used[0],
             "addresses": [] if link.leased and link is not used[0] else own_addresses(link, address),
-            "routes": [*routes_of(link, default, plan.source.facts.get("pods") or _K3S_PODS)],
+            "routes": [*routes_of(link, default, pods)],
         }
         for link in used
     ]
@@ -115,14 +119,15 @@ def own_addresses(link: Link, main: str) -> list[str]:
     return out
 
 
-def routes_of(link: Link, default: str, pod_network: str) -> Iterator[Mapping[str, str]]:
+def routes_of(link: Link, default: str, pod_networks: Sequence[str]) -> Iterator[Mapping[str, str]]:
     """Routes through other routers than the default one, without those to the Pods of K3s."""
-    pods = ip_network(pod_network, strict=False)
+    whole = (ip_network(text, strict=False) for text in pod_networks)
+    pods = [ip_network(f"{network.network_address}/{max(network.prefixlen, _USED_BY_NODES)}") for network in whole]
     for route in link.routes:
         if route.destination == _DEFAULT:
             if not default:
                 yield {"gateway": route.gateway}
-        elif route.gateway != default and ip_network(route.destination).network_address not in pods:
+        elif route.gateway != default and not any(ip_network(route.destination).network_address in network for network in pods):
             yield {"destination": str(ip_network(route.destination)), "gateway": route.gateway}
 
 

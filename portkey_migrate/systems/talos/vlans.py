@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
-from portkey_migrate.core.model import Node, Plan
+from portkey_migrate.core.model import Node, Plan, value_at
 from portkey_migrate.core.model.hardware import VLAN, Hardware, Link
 from portkey_migrate.systems.talos import network
 from portkey_migrate.systems.talos.documents import Document, documents_of
+
+
+class Vlan(NamedTuple):
+    """A VLAN interface in a machine configuration."""
+
+    tag: int
+    has_address: bool
 
 
 def writable(hardware: Hardware, address: str) -> dict[Link, str]:
@@ -22,7 +29,7 @@ def patch(hardware: Hardware, address: str, pods: str) -> Iterator[Document]:
     """`pods`: the Pod network of K3s."""
     for link, card in writable(hardware, address).items():
         inherited = next(parent.mtu for parent in hardware.links if parent.name == link.parent)
-        routes = network.routes_of(link, network.gateway(hardware, address), pods)
+        routes = network.routes_of(link, network.gateway(hardware, address), [pods])
         values: dict[str, Any] = {
             "vlanID": link.vlan,
             "vlanMode": link.vlan_protocol if link.vlan_protocol != "802.1q" else "",
@@ -42,3 +49,14 @@ def in_patches(hardware: Hardware, address: str, node: Node, plan: Plan) -> list
     has_all_names = not network.is_patched(node, plan)
     vlans = writable(hardware, address).items()
     return [link for link, card in vlans if (link.vlan, card) in patched and (has_all_names or card == network.alias(0))]
+
+
+def configured(node: Node, plan: Plan) -> Iterator[Vlan]:
+    """The VLANs in the patches of a node or in its own configuration, also in the form from before Talos 1.12."""
+    documents = documents_of(node, plan)
+    leased = {found.get("name") for found in documents if found.get("kind") == "DHCPv4Config"}
+    for found in documents:
+        if found.get("kind") == "VLANConfig":
+            yield Vlan(found.get("vlanID", 0), bool(found.get("addresses")) or found.get("name") in leased)
+        for interface in value_at(found, "machine.network.interfaces") or ():
+            yield from (Vlan(vlan.get("vlanId", 0), bool(vlan.get("addresses") or vlan.get("dhcp"))) for vlan in interface.get("vlans") or ())

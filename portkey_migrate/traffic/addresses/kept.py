@@ -8,7 +8,7 @@ from typing import NamedTuple
 from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.assignment.reading import read_assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses
-from portkey_migrate.apps.platform.installed import applied_documents, commands_for_talos
+from portkey_migrate.apps.platform.installed import commands_for_talos
 from portkey_migrate.core.checks import check
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.load_balancer_classes import private_class
@@ -22,6 +22,7 @@ from portkey_migrate.core.text import listed
 from portkey_migrate.systems import cilium, helm
 from portkey_migrate.systems.talos.documents import documents_of
 from portkey_migrate.traffic.addresses import pools
+from portkey_migrate.traffic.addresses.closed_ports import closed_ports
 from portkey_migrate.traffic.network_needs import counted
 
 _LOSS = "addresses"
@@ -40,10 +41,10 @@ class _Ending(NamedTuple):
 @check(
     real_case="test_evening_with_dns.py::test_home_keeps_its_writes_and_its_dns_records_although_a_configuration_is_lost",
     reads=("source",),
-    sources="facts/cilium#addresses-of-the-nodes",
+    sources="facts/cilium#addresses-of-the-nodes, facts/cilium#the-range-of-node-ports",
 )
 def addresses_are_kept(context: Context) -> CheckResult:
-    """If everything moves at once, the ingress and each other Service have the same addresses on Talos."""
+    """If everything moves at once, the ingress and each other Service have the same addresses on Talos, and Cilium opens their ports."""
     plan = context.plan
     if plan.all_at_once is None or context.has_target or not plan.k3s_machines:
         return skip("Talos does not replace K3s in one evening", cluster="source")
@@ -57,6 +58,7 @@ def addresses_are_kept(context: Context) -> CheckResult:
             what += f". The class {name} stays, so only its controller on Talos can give a new one"
         remedies = dict.fromkeys(ending.remedy for ending in endings if ending.remedy)
         problems.append(report(context, _LOSS, [_name(ending.service) for ending in endings], what, remedies, subject=subject))
+    problems += closed_ports(context, assignment, lambda holder: _subject(holder, assignment, plan))
     return counted(problems, "each Service keeps its addresses", "source")
 
 
@@ -86,7 +88,7 @@ def _name(service: ObjectKey) -> str:
 def _endings(assignment: Assignment, plan: Plan) -> Iterator[_Ending]:
     of_machines = pools.addresses_of_machines(assignment, plan.k3s_machines)
     at_nodes = cilium.serves_at_nodes(plan)
-    planned = [] if at_nodes else list(_planned_pools(plan))
+    planned = [] if at_nodes else pools.planned_pools(plan.tasks.values(), plan)
     for key in _services(assignment):
         published = published_addresses(assignment.objects[key])
         external = pools.external_ips(assignment.objects[key])
@@ -113,12 +115,6 @@ def moves_with_its_app(service: ObjectKey, assignment: Assignment, installed: se
     """Whether the move of an app gives a Service its address from a pool. `installed`: the apps that have their own Services on Talos."""
     apps = (assignment.apps[name] for name in assignment.places[service].apps if name not in installed)
     return any(pools.can_move(service, app.owned, assignment) for app in apps)
-
-
-def _planned_pools(plan: Plan) -> Iterator[pools.Pool]:
-    products = {product.pool_kind: product for product in pools.LOAD_BALANCERS}
-    documents = applied_documents(plan.tasks.values(), plan.home)
-    return (pools.Pool(products[found["kind"]], found) for found in documents if found.get("kind") in products)
 
 
 def _drops_external_ips(service: ObjectKey, plan: Plan) -> bool:

@@ -5,7 +5,7 @@ See facts/platform-components#one-address-on-two-clusters.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any, NamedTuple
@@ -14,12 +14,13 @@ from portkey_migrate.apps.assignment.assignment import Assignment
 from portkey_migrate.apps.network.route_addresses import published_addresses, readable
 from portkey_migrate.apps.nodes.k3s_servers import address_of
 from portkey_migrate.apps.objects.arrival import digest_of
+from portkey_migrate.apps.platform.installed import applied_documents
 from portkey_migrate.apps.platform.provided import task_for_pool
 from portkey_migrate.apps.workloads.members import Workload, selects
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.cluster.drained_pods import name_of
 from portkey_migrate.core.cluster.load_balancer_classes import private_class
-from portkey_migrate.core.model import App, Fields, OpenPort, value_at
+from portkey_migrate.core.model import App, Fields, OpenPort, Plan, Task, value_at
 from portkey_migrate.core.model.changes import ObjectKey, annotation_path
 from portkey_migrate.core.model.inventory import TCP, UDP
 from portkey_migrate.core.model.tasks import ROLLING
@@ -88,6 +89,12 @@ def pools_of(context: Context, side: str) -> list[Pool]:
     """The pools of a cluster, as far as `migrate` may list them."""
     products = LOAD_BALANCERS if side in context.systems else ()
     return [Pool(product, pool) for product in products for pool in _objects(context, side, product.pool_kind) or ()]
+
+
+def planned_pools(tasks: Iterable[Task], plan: Plan) -> list[Pool]:
+    """The pools in the files beside the plan that these tasks apply to Talos."""
+    products = {product.pool_kind: product for product in LOAD_BALANCERS}
+    return [Pool(products[found["kind"]], found) for found in applied_documents(tasks, plan.home) if found.get("kind") in products]
 
 
 def product_of(context: Context, side: str, address: str = "") -> LoadBalancer | None:

@@ -17,7 +17,7 @@ from tests.support.lab_operator import REPO, lab_operator
 pytestmark = pytest.mark.world("fork", "subprocess", "sleep")
 
 PLAN = REPO / "tests" / "plans" / "two-apps"
-MAX_CALLS = 25  # for each cluster, besides one list of each kind of K3s
+MAX_CALLS = 27  # for each cluster, besides one list of each kind of K3s
 CALLS_OF_DOCTOR = 8  # for each cluster; a plain `preflight` includes `migrate doctor`
 REPLICAS = "spec.replicas"
 

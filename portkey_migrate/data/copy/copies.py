@@ -269,6 +269,8 @@ class Copies(HelperPods):
             return False
         if copy.name == AGAIN and (self._app_has_started_since(copy, sender.object or {}) or self._has_other_program(copy, sent)):
             return False
+        if not reminds and self._is_asked_already(copy, sender, _request_id(copy, move, token)):
+            return True
         self.refuse_other_users(copy.pod(copy.receiver), copy.claim_on(copy.receiver))
         address = earlier.get("to") or self._address_of_receiver(copy, move, token)
         if not earlier:  # an idle sender can have changed during the wait for that address
@@ -286,6 +288,11 @@ class Copies(HelperPods):
             return reminds  # the role for a move of an earlier release lacks `patch pods`
         return True
 
+    def _is_asked_already(self, copy: Pass, sender: Observation, request_id: str) -> bool:
+        """Whether an earlier attempt of this step has arrived since the engine looked. Another request would cancel its pass."""
+        earlier_id = str(_request_of(sender.object).get("id", ""))
+        return earlier_id.partition("#")[0] == request_id.partition("#")[0] and "error" not in self._status(copy, sender, earlier_id)
+
     def _can_receive(self, copy: Pass, receiver: Observation, sent: Fields) -> bool:
         if _loss(copy.receiver, receiver) or is_overdue(receiver, self.clock.now()):
             return False
@@ -302,8 +309,7 @@ class Copies(HelperPods):
         return max(map(_last_start, pods), default="") > _last_start(sender) != ""
 
     def _request(self, copy: Pass, move: str, sent: Fields, address: str, token: str) -> str:
-        """The program runs each `id` once, so each attempt has its own."""
-        request = {"id": f"{move} {copy.name} {token}", "to": address, **sent["request"]}
+        request = {"id": _request_id(copy, move, token), "to": address, **sent["request"]}
         if (copy.sender == "target" or copy.within) and self._is_confirmed(copy, move):
             request["allow_empty"] = True
         if sent.get("tries_return") and copy.return_service is not None:
@@ -479,6 +485,11 @@ def copies_of(context: Context) -> Copies:
 
 def _helper_name(text: str) -> str:
     return f"pm-copy-{hashlib.sha256(text.encode()).hexdigest()[:10]}"
+
+
+def _request_id(copy: Pass, move: str, token: str) -> str:
+    """The program runs each one once, so each attempt has its own."""
+    return f"{move} {copy.name} {token}"
 
 
 def _request_of(sender: Mapping[str, Any] | None) -> Mapping[str, Any]:

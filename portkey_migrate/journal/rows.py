@@ -16,6 +16,7 @@ from types import MappingProxyType
 from typing import Any, ClassVar, Literal, NamedTuple, TypeVar
 
 from portkey_migrate.core.model import Change, Direction, Ref
+from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.results import CheckResult
 from portkey_migrate.core.model.tasks import ALL_AT_ONCE, ROLLING
 from portkey_migrate.journal.formats import converted, decoded, stamped
@@ -178,6 +179,11 @@ class Transition:
     def __post_init__(self) -> None:
         if method := older_method_at_once(self.method):
             vars(self).update(method=method, found={**self.found, "strategy": ALL_AT_ONCE} if self.found else {})
+
+    @property
+    def gives_up_rollback(self) -> bool:
+        """Whether it ends the rollback of a relocation, and leaves the volumes on their new node."""
+        return (self.method, self.direction, self.reaches) == (RELOCATE, "back", "done")
 
     @property
     def is_repetition(self) -> bool:

@@ -140,12 +140,12 @@ class RemoveFolder(_OfOwnVolume):
             return ""
         if user := self._user(own, context, ending):
             return f"PV {user} uses it"
-        if self.keeps:
-            return f"it has {self.keeps}"
         of_app = context.get(Ref(self.side, VOLUME, "", self.volume_of_app)).object
         node = context.get(Ref(self.side, "Node", "", machine)).object if (machine := place_of(of_app).partition(":")[0]) else None
         if value_at(of_app, "status.phase") != "Bound":
             return "its PVC was deleted or created again, so it may be the last copy"
+        if self.keeps:
+            return f"it has {self.keeps}"
         return "" if is_node_ready(node or {}) else f"node {machine} is not Ready, so it may be the last copy"
 
     def _user(self, own: Object | None, context: Context, ending: Collection[str] = ()) -> str:

@@ -111,7 +111,7 @@ class RelocationRollbacks:
         except Blocked as refusal:
             if self._subjects.journal.open_transition(self.id) != open_:
                 raise
-            self._park(open_, self._subject, begun.context, refusal)
+            self.stop(open_, refusal)
 
     def _resume(self, open_: Transition, begun: BegunRelocations) -> None:
         """A copy from a node that has gone off since would only wait, and one into a PVC that is gone would serve nobody."""
@@ -119,10 +119,14 @@ class RelocationRollbacks:
             result = checks.volumes_can_return(begun.context)
             if not result.passes:
                 id_ = checks.volumes_can_return.id
-                self._fail(open_, self._subject, begun.context, Blocked(f"{id_}: {result.message}", why=result.fix, check=id_, result=result))
+                self.stop(open_, Blocked(f"{id_}: {result.message}", why=result.fix, check=id_, result=result))
         self.fire(ResumeRollback(self._life, self._subject, open_.reaches, self.execution, self._fail, open_.why, open_))
 
     # ---- failures ----
+
+    def stop(self, open_: Transition, refusal: Blocked) -> NoReturn:
+        """Treats a check that refuses the rest of an open rollback like a step that has failed."""
+        self._fail(open_, self._subject, self._begun().context, refusal)
 
     def _fail(self, back: Transition, subject: Subject, context: Context, error: MigrateError) -> NoReturn:
         begun = self._begun()

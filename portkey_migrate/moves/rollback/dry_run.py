@@ -7,10 +7,11 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, NoReturn
 
-from portkey_migrate.core.errors import Interrupted, MigrateError
+from portkey_migrate.core.errors import Blocked, Interrupted, MigrateError
 from portkey_migrate.core.events import Event
-from portkey_migrate.journal.rows import Subject
+from portkey_migrate.journal.rows import Subject, Transition
 from portkey_migrate.moves.engine.phases import Phases
+from portkey_migrate.moves.engine.relocation_rollbacks import RelocationRollbacks
 from portkey_migrate.moves.engine.subjects import Subjects
 from portkey_migrate.moves.engine.transitions import Transitions
 from portkey_migrate.moves.rollback.waivers import Waiver, offer_without_talos
@@ -82,7 +83,15 @@ class _WouldGoOn(Exception):
     """The real rollback would now ask the operator, or begin."""
 
 
+class _RefusalsOnly(RelocationRollbacks):
+    def stop(self, open_: Transition, refusal: Blocked) -> NoReturn:
+        raise refusal
+
+
 class _GuardsOnly(Transitions):
+    def _relocation(self, id_: str) -> RelocationRollbacks:
+        return _RefusalsOnly(self.execution, self.fire_rollback, id_)
+
     def fire_rollback(self, back: Model) -> NoReturn:
         raise back.refusal() or _WouldGoOn
 

@@ -107,7 +107,7 @@ class BegunRelocations:
     def _rows(self, relocation: Relocation) -> Iterator[list[Row]]:
         """Those of each transition that has worked on it."""
         for move in self._moves:
-            if move.found["own_name"] == relocation.own_name:
+            if move.found.get("own_name") == relocation.own_name:
                 yield self.subjects.journal.rows(move.id)
 
     def may_have_started(self, relocation: Relocation) -> bool:

@@ -238,6 +238,7 @@ def test_begun_rollback_ends_after_the_new_machine_is_lost(owner, point, times):
     kill_at(owner, point, times, ROLLBACK)
     lose_new_machine(owner)
     owner.operator.wait(90)
+    assert "porch has the newest files, and is not Ready" in owner.migrate(f"{ROLLBACK} --dry-run")[1]
     roll_back_as_told(owner)
     assert (owner.seen_by_users()["serves"], directory_of(owner, "notes")) == ("source", old)
 
@@ -250,7 +251,7 @@ def test_rollback_that_fails_before_the_start_is_given_up_by_itself(owner):
     assert "attic has another build" in said
     assert "The rollback was given up" in said
     assert (state(owner), owner.seen_by_users()["outage_seconds"]) == ("done", down)
-    assert "is unfinished" not in owner.expect(0, "status")
+    assert "its rollback was given up" in owner.expect(0, "status task on-k3s")
     assert_runs_with_all_writes(owner, NEW)
 
 

@@ -234,12 +234,17 @@ def _note(subject: Any, moving: OpenTransition | None, last: Any, now: datetime,
     if subject.gate == "expires" and subject.since is not None:
         return f"{age((now - subject.since).total_seconds())} old"
     back = last is not None and last.direction == "back" and last.ended is not None
-    if back and last.by_itself:
-        at = words.clock(last.ended, now, tz)
-        return f"its downtime was declined {at}" if is_declined_downtime(last.why) else f"rolled back automatically {at}: {last.why}"
+    if back and (last.by_itself or last.gives_up_rollback):
+        return _how_it_ended(last, words.clock(last.ended, now, tz))
     parts = [_GATES.get(subject.gate, str(subject.gate))]
     parts += [f"rolled back {words.clock(last.ended, now, tz)}" + (f": {last.why}" if last.why else "")] if back else []
     return "; ".join(part for part in parts if part)
+
+
+def _how_it_ended(back: Any, at: str) -> str:
+    if back.gives_up_rollback:
+        return f"its rollback was given up {at}" + (f": {back.why}" if back.by_itself else "")
+    return f"its downtime was declined {at}" if is_declined_downtime(back.why) else f"rolled back automatically {at}: {back.why}"
 
 
 def _refused(refused_by: Sequence[Any], now: datetime, tz: tzinfo | None) -> str:
@@ -304,7 +309,8 @@ def _first(one: SubjectStatus, known: _MovesOfSubject, now: datetime, tz: tzinfo
         return f"The rollback of {one.subject} has stopped and needs you. Its users stay on Talos."
     if parked:
         return f"The move of {one.subject} has stopped and needs you. It is unknown whether users can reach the app."
-    if moving is None and known.last is not None and known.last.by_itself and known.past is not None and not is_declined_downtime(known.last.why):
+    was_rolled_back = known.last is not None and known.last.by_itself and not known.last.gives_up_rollback
+    if moving is None and was_rolled_back and known.past is not None and not is_declined_downtime(known.last.why):
         from portkey_migrate.commands.report import failures
 
         down = failures.ended_downtime(known.moves(), known.last, one.budget, outages.connection_wait(known.last, known.past.rows))

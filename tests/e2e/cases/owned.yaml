@@ -7,7 +7,7 @@ data: {greeting: revision 1, until-2: "on", until-3: "on"}
 apiVersion: v1
 kind: Secret
 metadata: {name: login, labels: {home.arpa/kind: login}, annotations: {home.arpa/until-2: "on", home.arpa/until-3: "on"}}
-data: {PASSWORD: Y2FuYXJ5LW9mLXRoZS1vd25lcg==, until-2: Y2FuYXJ5LW9mLXRoZS1vd25lcg==, until-3: Y2FuYXJ5LW9mLXRoZS1vd25lcg==}
+data: {TOKEN: Y2FuYXJ5LW9mLXRoZS1vd25lcg==, until-2: Y2FuYXJ5LW9mLXRoZS1vd25lcg==, until-3: Y2FuYXJ5LW9mLXRoZS1vd25lcg==}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -31,7 +31,7 @@ spec:
         env:
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
         - {name: SAYS, valueFrom: {configMapKeyRef: {name: settings, key: greeting}}}
-        - {name: PASSWORD, valueFrom: {secretKeyRef: {name: login, key: PASSWORD}}}
+        - {name: TOKEN, valueFrom: {secretKeyRef: {name: login, key: TOKEN}}}
         - {name: until-2, value: "on"}
         - {name: until-3, value: "on"}
         ports: [{name: http, containerPort: 8080}]

@@ -1,6 +1,7 @@
 # Allowed differences between two simulations: one object and one field each, with the reason. There are no wildcards. K stands for the key in our
 # names. The crash suite fails if an entry is not needed, unless it has `of`. `of: node`: it occurs when a node returns to K3s. `of: data`: it is allowed for
-# the image and the backup source of any app, written as DATA. `of: relocation`: it occurs when a volume returns to its node.
+# the image and the backup source of any app, written as DATA. `of: relocation`: it occurs when a volume returns to its node. `of: kubectl`: it occurs
+# in an app that `kubectl apply` has deployed.
 - object: RETURNED-VOLUME
   field: spec.local.path
   of: relocation
@@ -46,6 +47,10 @@
   field: spec.loadBalancerIP
   of: node
   reason: the request for the address stays, so that K3s gets the same one again
+- object: ON-TALOS
+  field: metadata.annotations.kubectl.kubernetes.io/last-applied-configuration
+  of: kubectl
+  reason: a copy that stays prepared keeps the manifest that kubectl has applied to its original
 - object: target/Deployment/photos/photos
   field: spec.template.spec.containers[photos].image
   of: data

@@ -50,6 +50,8 @@ _MARKS = frozenset({
 _LEFT_OUT = _HISTORIES | _MARKS
 _TIME = re.compile(r"(Timestamp|Time|At|-at)$")
 _KEY = re.compile(r"\bpm-[0-9a-f]{4,}-\d+\b")
+#: What allowed.yaml calls any object of the target that has got a field.
+_ON_TALOS = "ON-TALOS"
 #: What allowed.yaml calls the data of any app: its image and the source of its backups.
 _DATA, _IS_DATA = "DATA", re.compile(r"(ceph/Image/ceph-blockpool|source/ReplicationSource)/[^/]+/[^/]+$")
 #: What it calls a volume that the rollback of a relocation has copied, and the one that leads to the directory from before that relocation.
@@ -257,7 +259,9 @@ def _general_name(name: str, new_value: Any) -> str:
         return _OLD_FILES
     if "/PersistentVolume/" in name and re.search(r"_pm-new-task\d+-", str(new_value)):
         return _RETURNED
-    return _DATA if _IS_DATA.match(name) else ""
+    if _IS_DATA.match(name):
+        return _DATA
+    return _ON_TALOS if name.startswith("target/") and new_value is not None else ""
 
 
 def _hashed(value: Any) -> str | None:

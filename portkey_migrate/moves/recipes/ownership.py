@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from portkey_migrate.apps.gitops.flux.steps import return_to_flux
 from portkey_migrate.apps.objects.ownership import IN_ARGO_CD, NOBODY, RecordManagers, ReturnFields
-from portkey_migrate.core.model import AppInventory
+from portkey_migrate.apps.platform.product import chosen_name
+from portkey_migrate.core.cluster.names import ARGOCD, FLUX
+from portkey_migrate.core.model import AppInventory, Side
 from portkey_migrate.core.model.changes import ObjectKey
 
 #: Besides workloads: the kinds of an app's objects that a move patches on either cluster.
@@ -13,7 +15,7 @@ _PATCHED = ("Service", "PodDisruptionBudget")
 
 def record_managers(inventory: AppInventory) -> list[RecordManagers]:
     """Before the first change that the cutover makes on K3s."""
-    return [RecordManagers("source", *key) for key in (*_patched(inventory), *_deployers(inventory))]
+    return [RecordManagers("source", *key) for key in (*_patched(inventory), *_deployers("source", inventory))]
 
 
 def return_on_k3s(inventory: AppInventory) -> list[ReturnFields]:
@@ -22,7 +24,7 @@ def return_on_k3s(inventory: AppInventory) -> list[ReturnFields]:
 
 
 def return_deployers_on_k3s(inventory: AppInventory) -> list[ReturnFields]:
-    return [ReturnFields("source", *key) for key in _deployers(inventory)]
+    return [ReturnFields("source", *key) for key in _deployers("source", inventory)]
 
 
 def return_on_talos(inventory: AppInventory, *, at_commit: bool = False) -> list[ReturnFields]:
@@ -36,7 +38,7 @@ def return_on_talos(inventory: AppInventory, *, at_commit: bool = False) -> list
 
 def return_deployers_on_talos(inventory: AppInventory) -> list[ReturnFields]:
     """After they were resumed, which has changed them."""
-    return [ReturnFields("target", *key, NOBODY) for key in _deployers(inventory)]
+    return [ReturnFields("target", *key, NOBODY) for key in _deployers("target", inventory)]
 
 
 def _copies(inventory: AppInventory) -> list[ObjectKey]:
@@ -64,5 +66,8 @@ def _patched(inventory: AppInventory) -> list[ObjectKey]:
     return [*dict.fromkeys((*members, *others, *backups))]
 
 
-def _deployers(inventory: AppInventory) -> list[ObjectKey]:
-    return [*map(ObjectKey.parse, inventory.deployed_by), *(ObjectKey("Application", IN_ARGO_CD, name) for name in inventory.applications)]
+def _deployers(side: Side, inventory: AppInventory) -> list[ObjectKey]:
+    engine = chosen_name(inventory.platforms, side, "gitops")
+    if engine == ARGOCD:
+        return [ObjectKey("Application", IN_ARGO_CD, name) for name in inventory.applications]
+    return [*map(ObjectKey.parse, inventory.deployed_by)] if engine == FLUX else []

@@ -111,7 +111,7 @@ def test_delayed_duplicate_does_no_harm(home: Path, tmp_path: Path) -> None:
     document = rehearse_speedtest(home, tmp_path, fault="delayed-duplicate@44")
     assert (document["verdict"], document["reasons"]) == ("clean", [])
     (hit,) = document["faults"][0]["hit"]
-    assert hit["at"] == "PATCH namespaces/speedtest@target 2.2#1", "give the number of the call that opens the fence"
+    assert hit["at"] == "PATCH namespaces/speedtest@target 2.5#1", "give the number of the call that opens the fence"
 
 
 _RUN = """

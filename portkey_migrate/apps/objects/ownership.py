@@ -70,13 +70,13 @@ class _OfOwnership(Step):
                 raise
             return Observation(None)
 
-    def _recorded(self, context: Context) -> Sequence[Entry] | None:
-        result = context.results.get(RecordManagers("source", self.object_kind, self.namespace, self.object).name)
+    def _recorded(self, side: str, context: Context) -> Sequence[Entry] | None:
+        result = context.results.get(f"{RecordManagers.kind}:{side}/{self.object_kind}/{self.namespace}/{self.object}")
         return None if result is None else result.values.get(_RECORD)
 
 
 class RecordManagers(_OfOwnership):
-    """Records the field managers of an object on K3s. Each change by the move takes a field from them."""
+    """Records the field managers of an object. Each change by `migrate` takes a field from them."""
 
     kind = "record-managers"
     verbs = ("get",)
@@ -89,7 +89,7 @@ class RecordManagers(_OfOwnership):
 
     def verify(self, change: Change, context: Context) -> CheckResult:
         """A repeated transition keeps the first record."""
-        entries = self._recorded(context) or entries_of_others(self._read(self.side, context).object)
+        entries = self._recorded(self.side, context) or entries_of_others(self._read(self.side, context).object)
         return ok("its field managers are recorded", **{_RECORD: entries})
 
 
@@ -102,7 +102,7 @@ class ReturnFields(_OfOwnership):
     kind = "return-fields"
     retry = Retry.IN_PARTS
     sharing = Sharing.IN_TURNS
-    like: str = "source"  # the side whose object has the wanted managers, or `NOBODY`
+    like: str = "source"  # the side whose object, or its record, has the wanted managers; or `NOBODY`
     at_commit: bool = False
 
     def rolls_back(self, recorded_changes: Mapping[str, Change]) -> bool:
@@ -112,7 +112,7 @@ class ReturnFields(_OfOwnership):
     def observe(self, ref: Ref, context: Context, *, attempted: bool) -> Observation:
         found = self._read(self.side, context)
         live = None if found.deleting else found.object
-        if live is None or not (has_fields_to_return(live) or value_at(live, MADE_BY_FIELD) or self._recorded(context)):
+        if live is None or not (has_fields_to_return(live) or value_at(live, MADE_BY_FIELD) or self._recorded(self.like, context)):
             return RETURNED
         original = self._original(context)
         patch = self._marks(live, original or {}, context) or self._managers(live, original or {}, context, attempted=attempted)
@@ -171,7 +171,7 @@ class ReturnFields(_OfOwnership):
         """The API server can shorten the list that it gets, so after an attempt it is enough that `migrate` is not in it."""
         if attempted and not has_fields_to_return(live):
             return {}
-        earlier = (self._recorded(context) if self.like == "source" else None) or entries_of_others(original)
+        earlier = self._recorded(self.like, context) or entries_of_others(original)
         served = kube_of(context, self.side).api_versions(self.object_kind)
         # With an entry in a version that is not served, a custom resource cannot be applied (github.com/kubernetes/kubernetes/issues/111937).
         earlier = [entry if entry.get("apiVersion") in served else {**entry, "apiVersion": served[0]} for entry in earlier]

@@ -131,7 +131,7 @@ def pages_answer_again(context: Context) -> CheckResult:
     noted = (context.results.get("pages-are-noted") or ok()).values.get(_ANSWERED, ())
     silent = [f"{page} {why}" for page in relocation.pages if str(page) in noted and (why := _why_silent(page, context))]
     if not silent:
-        return ok(f"these pages answer: {listed(noted)}" if noted else "the app has no page to ask", cluster=relocation.side)
+        return ok(f"these pages answer: {listed(noted)}" if noted else "no page has to answer", cluster=relocation.side)
     if context.seconds_since(f"pages of {context.key}") < _TO_ANSWER:
         return not_yet(listed(silent), None, "the app to answer", cluster=relocation.side, **{RETRY_AFTER: 0.2})
     return (warn if context.rolling_back else block)(listed(silent), cluster=relocation.side)

@@ -15,6 +15,7 @@ from portkey_migrate.core.errors import (  # fmt: skip
     RolledBack,
 )
 from portkey_migrate.core.hints import CommitOfTalosFolder, Hint, arguments
+from portkey_migrate.core.model.relocation import RELOCATE
 from portkey_migrate.core.model.tasks import GIT_TAKES_OVER
 from portkey_migrate.journal import outages
 from portkey_migrate.journal.erased_disks import K3sDisk
@@ -54,6 +55,8 @@ def refused(subject: Subject, error: MigrateError, safe: str = SAFE_UNCHANGED) -
         hints = [*first, Hint(again, "after that fix")]
     elif subject.kind == "node" or subject.method == BOOTSTRAP or error.check == COMPARISON:  # `preflight` waits for no machine, and runs no Helm
         hints = [Hint("migrate advance", "after that fix")]
+    elif subject.method == RELOCATE and error.step:  # nor does it start a placeholder
+        hints = [Hint(again, "after that fix")]
     return Blocked(error.what, why=why, safe=safe, hint=hints, check=error.check or error.step, result=error.result)
 
 

@@ -18,7 +18,6 @@ from portkey_migrate.core.errors import (  # fmt: skip
     Blocked,
     MigrateError,
     NeedsOperator,
-    NotVerified,
     Refused,
     Unreachable,
     Usage,
@@ -27,7 +26,7 @@ from portkey_migrate.core.events import EventHandler, StateLine
 from portkey_migrate.core.hints import Hint, arguments
 from portkey_migrate.core.model import CLUSTERS
 from portkey_migrate.core.model.relocation import RELOCATE
-from portkey_migrate.core.model.results import OWNER_CAN_MEND
+from portkey_migrate.core.model.results import LOSS, OWNER_CAN_MEND
 from portkey_migrate.core.model.tasks import ADOPTED, FINISH_TASK, method_text
 from portkey_migrate.core.model.trials import TRIAL, trial_task
 from portkey_migrate.data.copy import copies
@@ -428,7 +427,8 @@ class Transitions:
         back = abort.transition
         left = "".join(f" {leftover}." for leftover in leftovers(self.subjects.journal.rows(back.id)))
         safe = f"{subject.id} is {self.subjects.find(subject.id).state}{undone}{left}"
-        if (isinstance(error, (Refused, Usage)) or error.check or (isinstance(error, NotVerified) and error.declined)) and not down:
+        is_known_loss = error.result is not None and LOSS in error.result.values
+        if (isinstance(error, (Refused, Usage)) or error.check or error.declined or is_known_loss) and not down:
             raise failed_moves.refused(subject, error, safe) from error
         raise failed_moves.rolled_back(self.subjects, back, safe, error) from error
 

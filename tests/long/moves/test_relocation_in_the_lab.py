@@ -189,6 +189,17 @@ def test_printed_remedy_unties_the_app(owner):
     assert_runs_with_all_writes(owner, NEW)
 
 
+@pytest.mark.parametrize(("edition", "status"), [(6, 0), (7, REFUSED)])
+def test_other_build_on_the_destination_blocks_only_a_plan_that_knows_this_loss(tmp_path, edition, status):
+    plan = shutil.copytree(PLAN, tmp_path / "plan")
+    with (plan / "phases" / "migration.yaml").open("a") as settings:
+        settings.write(f"edition: {edition}\n")
+    with home_with_two_volumes(tmp_path, plan) as owner:
+        happen(owner, move_tag, owner.pod(K3S)["containers"][0]["image"])
+        assert "porch has another build" in owner.expect(status, f"{ADVANCE} -y")
+        assert (owner.seen_by_users()["outage_seconds"] == 0) == (status == REFUSED)
+
+
 # ---- ways back ----
 
 

@@ -37,7 +37,14 @@ def ignore_ending_pods(patch: pytest.MonkeyPatch) -> None:
 MUTATIONS = [
     Mutation("no last pass in a relocation", change_recipe(without("copy-last:"), RELOCATE), RELOCATION, LOST),
     Mutation("no last pass in the rollback of a relocation", leave_out_last_pass_back, ROLLED_BACK, LOST),
-    Mutation("a relocation undone after the app has started", forget_the_start, ROLLED_BACK, LOST),
+    Mutation(
+        "a relocation undone after the app has started",
+        forget_the_start,
+        ROLLED_BACK,
+        LOST,
+        guards=(Removal("claims-have-no-users", always_passing("claims-have-no-users")),),
+        refused_by="claims-have-no-users",
+    ),
     Mutation(
         "Pods of a relocation not awaited",
         ignore_ending_pods,

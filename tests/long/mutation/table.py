@@ -43,7 +43,8 @@ NAMES = (
     "K3s left leading back in a rollback",
     "app without data stopped without relay",
     "no last pass in a relocation",
-    "no last pass back to the old folder",
+    "no last pass in the rollback of a relocation",
+    "a relocation undone after the app has started",
     "Pods of a relocation not awaited",
 )
 ROWS: dict[str, Row] = {}

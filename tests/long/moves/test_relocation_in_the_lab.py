@@ -76,7 +76,7 @@ def home_with_two_volumes(folder, plan=PLAN):
     apply = scenarios.apply
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(scenarios, "apply", lambda world, name, app: EVENTS[name](world, app) if name in EVENTS else apply(world, name, app))
-        with owner_of(folder, plan, str(PLAN / "world.yaml")) as owner:
+        with owner_of(folder, plan, str(plan / "world.yaml")) as owner:
             owner.operator.wait(60)
             yield owner
 
@@ -189,12 +189,37 @@ def test_printed_remedy_unties_the_app(owner):
     assert_runs_with_all_writes(owner, NEW)
 
 
-@pytest.mark.parametrize(("edition", "status"), [(6, 0), (7, REFUSED)])
-def test_other_build_on_the_destination_blocks_only_a_plan_that_knows_this_loss(tmp_path, edition, status):
-    plan = shutil.copytree(PLAN, tmp_path / "plan")
+def plan_of_edition(folder, edition):
+    plan = shutil.copytree(PLAN, folder / "plan")
     with (plan / "phases" / "migration.yaml").open("a") as settings:
         settings.write(f"edition: {edition}\n")
-    with home_with_two_volumes(tmp_path, plan) as owner:
+    return plan
+
+
+def test_dns_server_that_pulls_at_each_start_is_refused_until_it_does_not(tmp_path):
+    with home_with_two_volumes(tmp_path, plan_of_edition(tmp_path, 7)) as owner:
+        selector = owner.get(K3S, "Service", "notes")["spec"]["selector"]
+        owner.create(K3S, "Service", "dns", spec={"type": "LoadBalancer", "selector": selector, "ports": [{"port": 53, "protocol": "UDP"}]})
+        for policy, status in (("Always", REFUSED), ("IfNotPresent", 0)):
+            owner.change_container(K3S, imagePullPolicy=policy)
+            owner.operator.wait(90)
+            assert ("imagePullPolicy: IfNotPresent" in owner.expect(status, f"{ADVANCE} -y")) == (status == REFUSED)
+
+
+def test_node_addresses_architectures_and_a_cordon_are_named_before_the_downtime(owner):
+    owner.change_container(K3S, ports=[*owner.pod(K3S)["containers"][0]["ports"], {"containerPort": 1883, "hostPort": 1883}])
+    owner.patch(K3S, "Service", "notes", spec={"type": "NodePort", "externalTrafficPolicy": "Local"})
+    owner.operator.wait(90)
+    owner.patch(K3S, "Node", OLD, spec={"unschedulable": True}, status={"nodeInfo": {"architecture": "amd64"}})
+    owner.patch(K3S, "Node", NEW, status={"nodeInfo": {"architecture": "arm64"}})
+    said = owner.expect(0, "preflight task on-k3s")
+    for words in ("hostPort 1883 and Service notes (externalTrafficPolicy: Local)", "amd64 and arm64", "attic is cordoned, so a rollback"):
+        assert words in said
+
+
+@pytest.mark.parametrize(("edition", "status"), [(6, 0), (7, REFUSED)])
+def test_other_build_on_the_destination_blocks_only_a_plan_that_knows_this_loss(tmp_path, edition, status):
+    with home_with_two_volumes(tmp_path, plan_of_edition(tmp_path, edition)) as owner:
         happen(owner, move_tag, owner.pod(K3S)["containers"][0]["image"])
         assert "porch has another build" in owner.expect(status, f"{ADVANCE} -y")
         assert (owner.seen_by_users()["outage_seconds"] == 0) == (status == REFUSED)

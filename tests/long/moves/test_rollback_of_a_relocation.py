@@ -209,6 +209,25 @@ def test_claim_that_was_added_on_the_new_machine_goes_along(owner):
     assert (seen["serves"], seen["lost_writes"]) == ("source", older_than_the_claim)
 
 
+def test_volumes_of_two_machines_return_each_to_its_own(tmp_path):
+    plan = shutil.copytree(PLAN, tmp_path / "plan")
+    world = plan / "world.yaml"
+    world.write_text(
+        world.read_text().replace("      porch:", '      hall: {ip: 192.168.1.12, cpu: "4", memory: 16000Mi, agent: true}\n      porch:')
+    )
+    (plan / "phases" / "apps.yaml").write_text("apps:\n  notes: {method: copy, outage: 5m, members: [notes, index]}\n")
+    with home_with_two_volumes(tmp_path, plan) as owner:
+        owner.create(K3S, CLAIM, "index", spec=NEW_CLAIM)
+        owner.add_user_of_claim(K3S, "Deployment", "index")
+        volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "index", "readOnly": True}}]
+        for selector in ({"kubernetes.io/hostname": "hall"}, None):
+            owner.patch(K3S, "Deployment", "index", spec={"template": {"spec": {"volumes": volumes, "nodeSelector": selector}}})
+            owner.operator.wait(120)
+        for command, machines in ((ADVANCE, [NEW, NEW]), (ROLLBACK, [OLD, "hall"])):
+            owner.expect(0, f"{command} -y")
+            assert [directory_of(owner, claim).partition(":")[0] for claim in ("notes", "index")] == machines
+
+
 def test_claim_that_was_created_again_refuses_the_rollback_and_gets_its_old_files_on_request(owner):
     old = directory_of(owner, "notes-second")
     owner.expect(0, f"{ADVANCE} -y")

@@ -105,8 +105,9 @@ class OwnedHome(OwnClusters):
             file.unlink()
         self.edit(first.name, {"do": [[{"app": app} for app in apps]]})
         self.edit("apps.yaml", {"defaults": {"at-once": {"prepare": len(apps), "cutover": len(apps)}}})
-        for _ in range(10):
-            assert "✖ PKM-" not in self.do("advance", status=None)
+        for _ in range(15):
+            # The progress of another app can follow a question, which `do` would then not see.
+            assert "✖ PKM-" not in self.do("advance -y", status=None)
             if {app["state"] for app in self.json("status")["apps"]} == {"committed"}:
                 return
         raise AssertionError("`migrate advance` does not commit all apps")

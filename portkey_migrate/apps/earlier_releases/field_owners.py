@@ -7,24 +7,23 @@ owner has removed that field from the manifest, or has set it by hand on K3s.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.apps.earlier_releases.field_paths import ABSENT, Path, as_fields, deletion, paths_in, places_of, starts_of, text_of, value_in
-from portkey_migrate.core.cluster.names import MADE_BY
+from portkey_migrate.apps.earlier_releases.field_paths import ABSENT, as_fields, deletion, paths_in, places_of, starts_of, text_of, value_in
+from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, Path, entries_of
+from portkey_migrate.core.cluster.names import LAST_APPLIED, MADE_BY
 
 Manifest = Mapping[str, Any]
 #: Sends a JSON patch as a dry run, and returns the resulting object. None: the API server refuses the patch.
 DryRun = Callable[[list[dict[str, Any]]], Manifest | None]
 
-MANAGER = "portkey-migrate"
 _PREFIX = "portkey-migrate.io/"
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-_LAST_APPLIED_PATH = ("f:metadata", "f:annotations", f"f:{_LAST_APPLIED}")
+_LAST_APPLIED_PATH = ("f:metadata", "f:annotations", f"f:{LAST_APPLIED}")
 _HELM = ("helm", "helm-controller")
 #: Other programs apply only a part of an object, as cert-manager does with the labels of a Secret.
 _DEPLOYERS = ("kubectl", "kubectl-client-side-apply", "kustomize-controller", "argocd-controller", *_HELM)
@@ -86,8 +85,8 @@ class ManagedObject:
     manifest: Manifest
 
     @property
-    def _entries(self) -> list[Manifest]:
-        return self.manifest["metadata"].get("managedFields") or []
+    def _entries(self) -> Sequence[Manifest]:
+        return entries_of(self.manifest)
 
     @property
     def _annotations(self) -> Mapping[str, str]:
@@ -95,7 +94,7 @@ class ManagedObject:
 
     @cached_property
     def _own_entries(self) -> list[Manifest]:
-        return [entry for entry in self._entries if entry.get("manager") == MANAGER and entry.get("subresource") != "status"]
+        return [entry for entry in self._entries if entry.get("manager") == OUR_MANAGER and entry.get("subresource") != "status"]
 
     @cached_property
     def _marks(self) -> set[Path]:
@@ -131,7 +130,7 @@ class ManagedObject:
     @cached_property
     def _last_applied(self) -> Manifest:
         with suppress(KeyError, ValueError, TypeError):
-            manifest = {**json.loads(self._annotations[_LAST_APPLIED])}
+            manifest = {**json.loads(self._annotations[LAST_APPLIED])}
             return {**manifest, "data": {**(manifest.get("data") or {}), **manifest["stringData"]}} if manifest.get("stringData") else manifest
         return {}
 

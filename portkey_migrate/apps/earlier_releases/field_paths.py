@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-#: Each step is `f:NAME` for a field, `k:{KEYS}` for an item of a list, or `v:VALUE` for an item of a set.
-Path = tuple[str, ...]
+from portkey_migrate.core.cluster.managed_fields import Path
+
 ABSENT = object()
 
 

@@ -13,11 +13,12 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from portkey_migrate.apps.earlier_releases.field_owners import MANAGER, ManagedObject, Manifest, Repair
+from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject, Manifest, Repair
 from portkey_migrate.apps.platform.shared_deployers import objects_of
 from portkey_migrate.commands.report.repair import COMMAND, Findings, Place, Setting
 from portkey_migrate.commands.session.connections import environment
 from portkey_migrate.commands.session.plan_files import load_plan
+from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, our_fields
 from portkey_migrate.core.cluster.names import STAND_IN_FIELD
 from portkey_migrate.core.cluster.workloads import BUILT_IN
 from portkey_migrate.core.errors import MigrateError, NoKubeconfig, Refused, Unreachable, WrongCluster
@@ -88,7 +89,7 @@ def unrepaired_workloads(kube: Kube, journal: ReadOnlyJournal) -> list[str]:
 def _is_ours(manifest: Manifest) -> bool:
     """Whether it is a temporary object of `migrate`, or that of a controller."""
     metadata = manifest["metadata"]
-    is_marked = metadata["name"].startswith(("pm-", MANAGER)) or any(label.startswith(MANAGER) for label in metadata.get("labels") or ())
+    is_marked = metadata["name"].startswith(("pm-", OUR_MANAGER)) or any(label.startswith(OUR_MANAGER) for label in metadata.get("labels") or ())
     return is_marked or bool(metadata.get("ownerReferences") or value_at(manifest, STAND_IN_FIELD))
 
 
@@ -202,5 +203,4 @@ class Repairs:
 
 def _if_managed(_kind: Kind, manifest: Manifest) -> Manifest:
     """All other objects would only take memory."""
-    entries: Iterable[Manifest] = manifest["metadata"].get("managedFields") or ()
-    return manifest if any(entry.get("manager") == MANAGER for entry in entries) else {}
+    return manifest if our_fields(manifest) else {}

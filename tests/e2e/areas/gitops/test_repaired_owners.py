@@ -86,3 +86,22 @@ def test_k3s_follows_the_owner_after_a_rollback_and_the_repair(journey, installe
 
     assert deleted == set()
     assert home.upgrade(deployer, home.source, 3) + home.differences_from_twin(deployer, home.source, 3) == []
+
+
+def test_repair_works_after_the_finish_and_without_k3s(journey, tmp_path_factory, release, installed, site):
+    journey.close()
+    [deployer] = (one for one in DEPLOYERS if one.name == "kubectl-client")
+    with closing(Homes(tmp_path_factory, release, site, [deployer])) as homes:
+        home = homes.of(deployer)
+        site.set_addresses([f"{deployer.app}.home.arpa"], home.target.machine.address)
+        home.migrate(f"finish --confirm {PLAN_NAME}")
+        home.source.stop()
+        home.environment |= {"KUBECONFIG": str(home.target.kubeconfig), "PATH": f"{installed}:{home.environment['PATH']}"}
+        assert "migrate doctor --repair" in home.migrate("doctor", status=None)
+        assert "Nothing has applied" in home.migrate("doctor --repair")
+        home.upgrade(deployer, home.target, 2)
+
+        assert repair(home, installed, deployer, home.target) == OF_ALL_OBJECTS
+
+        assert "--repair" not in home.migrate("doctor", status=None)
+        assert home.upgrade(deployer, home.target, 3) + home.differences_from_twin(deployer, home.target, 3) == []

@@ -24,6 +24,9 @@ DryRun = Callable[[list[dict[str, Any]]], Manifest | None]
 
 _PREFIX = "portkey-migrate.io/"
 _LAST_APPLIED_PATH = ("f:metadata", "f:annotations", f"f:{LAST_APPLIED}")
+_GIVEN_TO_HELM = f"{_PREFIX}given-to-helm"
+#: With that annotation, a Secret got an entry for Helm that has only this field.
+_LABEL_OF_HELM = ("f:metadata", "f:labels", "f:app.kubernetes.io/managed-by")
 _HELM = ("helm", "helm-controller")
 #: Other programs apply only a part of an object, as cert-manager does with the labels of a Secret.
 _DEPLOYERS = ("kubectl", "kubectl-client-side-apply", "kustomize-controller", "argocd-controller", *_HELM)
@@ -38,7 +41,7 @@ _IN_NO_MANIFEST: Mapping[str, tuple[str, ...]] = {
     "Service": ("spec.loadBalancerIP", "spec.loadBalancerClass", "*.metallb.*", "*.lbipam.cilium.io/*", "*.io.cilium/*"),
     "Ingress": ("spec.ingressClassName",),  # the default class of K3s, or that of the controller on Talos
     "CronJob": ("spec.timeZone",),
-    "Secret": ("type", "*.cert-manager.io/*"),
+    "Secret": ("*.cert-manager.io/*",),
 }
 _IN_NO_MANIFEST_OF_ANY_KIND = (
     *("metadata.finalizers*", "metadata.ownerReferences*", "*.cnpg.io/*"),
@@ -104,8 +107,14 @@ class ManagedObject:
 
     @cached_property
     def taken(self) -> set[Path]:
-        """The fields of the owner that `migrate` manages."""
-        return _paths_of(self._own_entries) - self._marks
+        """The fields of the owner that `migrate` manages, or has left without a manager."""
+        return (_paths_of(self._own_entries) - self._marks) | self._keys_without_a_manager
+
+    @cached_property
+    def _keys_without_a_manager(self) -> set[Path]:
+        if self.kind != "Secret" or _GIVEN_TO_HELM not in self._annotations:
+            return set()
+        return {("f:data", f"f:{key}") for key in self.manifest.get("data") or ()} - _paths_of(self._entries)
 
     @property
     def is_copy(self) -> bool:
@@ -120,7 +129,8 @@ class ManagedObject:
 
     @cached_property
     def _server_side(self) -> list[Manifest]:
-        return [entry for entry in self._entries if entry.get("manager") in _DEPLOYERS and entry.get("operation") == "Apply"]
+        applied = (entry for entry in self._entries if entry.get("manager") in _DEPLOYERS and entry.get("operation") == "Apply")
+        return [entry for entry in applied if _paths_of([entry]) != {_LABEL_OF_HELM}]
 
     @cached_property
     def _client_side(self) -> Manifest | None:
@@ -138,6 +148,11 @@ class ManagedObject:
     def has_deployer(self) -> bool:
         """Whether the object shows what its deployer has applied."""
         return bool(self._server_side or (self._client_side and self._last_applied))
+
+    @property
+    def release(self) -> tuple[str, str]:
+        """The namespace and the name of its Helm release."""
+        return self._annotations.get("meta.helm.sh/release-namespace", ""), self._annotations.get("meta.helm.sh/release-name", "")
 
     @property
     def follows_its_release(self) -> bool:
@@ -197,7 +212,7 @@ class ManagedObject:
         parts = {leftover.path for leftover in leftovers}
         kept = {path for path in self.taken if not parts.isdisjoint(starts_of(path))}
         kept |= {path for path in self.taken if self._is_in_no_manifest(path) and not self._is_applied(path)}
-        return Repair(None if kept == self.taken else self._managers_with(kept | self._marks), leftovers)
+        return Repair(None if kept >= self.taken - self._keys_without_a_manager else self._managers_with(kept | self._marks), leftovers)
 
     def _managers_with(self, kept: set[Path]) -> list[Manifest]:
         entries: list[Manifest] = []

@@ -87,10 +87,10 @@ def unrepaired_workloads(kube: Kube, journal: ReadOnlyJournal) -> list[str]:
 
 
 def _is_ours(manifest: Manifest) -> bool:
-    """Whether it is a temporary object of `migrate`, or that of a controller."""
+    """Whether it is a temporary object of `migrate`, or one that Helm or a controller has made for itself."""
     metadata = manifest["metadata"]
     is_marked = metadata["name"].startswith(("pm-", OUR_MANAGER)) or any(label.startswith(OUR_MANAGER) for label in metadata.get("labels") or ())
-    return is_marked or bool(metadata.get("ownerReferences") or value_at(manifest, STAND_IN_FIELD))
+    return is_marked or manifest.get("type") == "helm.sh/release.v1" or bool(metadata.get("ownerReferences") or value_at(manifest, STAND_IN_FIELD))
 
 
 @dataclass
@@ -101,6 +101,7 @@ class Repairs:
     journal: ReadOnlyJournal
     findings: Findings = field(default_factory=Findings)
     _kubes: dict[str, Kube] = field(default_factory=dict)
+    _applied_releases: set[tuple[str, str]] = field(default_factory=set)  # those of Helm that use server-side apply
 
     @classmethod
     def read(cls, folder: Path, state: Path, options: Options) -> Repairs:
@@ -121,6 +122,8 @@ class Repairs:
         self.findings.notes += [f"{kind} was not read on Talos: {why}." for kind, why in listing.unread.items()]
         if apps := [app.name for app in _moving_apps(self.journal)]:
             self.findings.notes.append(f"The objects of {listed(apps)} on Talos are left out until the commit.")
+        workloads = (ManagedObject(kind, manifest) for kind in BUILT_IN for manifest in listing.objects.get(kind, ()) if manifest)
+        self._applied_releases = {workload.release for workload in workloads if workload.has_deployer}
         for kind, manifests in sorted(listing.objects.items()):
             for manifest in filter(None, manifests):
                 key = ObjectKey(kind, manifest["metadata"].get("namespace", ""), manifest["metadata"]["name"])
@@ -147,7 +150,8 @@ class Repairs:
 
     def _examine(self, place: Place, manifest: Manifest) -> None:
         found = ManagedObject(place.key.kind, manifest)
-        if found.is_whole_copy and not (found.has_deployer or found.follows_its_release or _is_ours(manifest)):
+        needs_no_apply = found.follows_its_release and found.release not in self._applied_releases
+        if found.is_whole_copy and not (found.has_deployer or needs_no_apply or _is_ours(manifest)):
             self.findings.not_applied.append(place)
         repair = self._repair_of(place, manifest)
         if repair.managers is not None:

@@ -173,3 +173,16 @@ def test_setting_that_the_server_does_not_delete_gets_no_patch():
     found = repair("ConfigMap", copy_of({**applied, "data": {"a": "1", "b": "1"}}, entry("kubectl", "Apply", applied)))
 
     assert [(leftover.name, leftover.deletion) for leftover in found.leftovers] == [("data.b", [])]
+
+
+@pytest.mark.parametrize(("has_upgraded", "listed"), [(False, []), (True, ["data.removed"])])
+def test_keys_of_a_secret_of_helm_4_have_no_manager_and_are_listed_only_after_an_upgrade(has_upgraded, listed):
+    marks = {"portkey-migrate.io/given-to-helm": "pm-1234-1"}
+    label = {"metadata": {"labels": {"app.kubernetes.io/managed-by": "Helm"}}}
+    helm = entry("helm", "Apply", {**label, "data": {"kept": ""}} if has_upgraded else label)
+    managers = [helm, entry("portkey-migrate", "Update", {"metadata": {"annotations": marks}})]
+    metadata = {"annotations": {**MADE_BY, **marks, "meta.helm.sh/release-name": "notes"}, "managedFields": managers}
+
+    found = repair("Secret", {"metadata": metadata, "data": {"kept": "MQ==", "removed": "MQ=="}})
+
+    assert (found.managers, names(found)) == (None, listed)

@@ -1,7 +1,7 @@
 """Release 0.4.0 moves an app of each deployer. After `migrate doctor --repair` of this version, the app follows its owner as its twin does."""
 
-import re
 from contextlib import closing
+from functools import cache
 
 import pytest
 
@@ -20,8 +20,13 @@ OF_ALL_OBJECTS = {
     "APP spec.template.spec.containers[web].env[until-2]",
     "APP metadata.annotations.home.arpa/until-2",
 }
-#: Helm got its fields back in 0.4.0. Argo CD creates all objects itself, except for Secrets.
-STILL_IN_EFFECT = {"kubectl": OF_ALL_OBJECTS, "flux": OF_ALL_OBJECTS, "helm": set(), "argocd": OF_THE_SECRET}
+#: Helm 4 got its fields back in 0.4.0, and Argo CD creates its objects itself, both except for Secrets. On the client, both compare
+#: with their last manifest.
+STILL_IN_EFFECT = {
+    **dict.fromkeys(("kubectl-client", "kubectl-server", "flux"), OF_ALL_OBJECTS),
+    **dict.fromkeys(("helm4", "argocd-server"), OF_THE_SECRET),
+    **dict.fromkeys(("helm3", "argocd-client"), frozenset()),
+}
 
 
 @pytest.fixture(scope="module")
@@ -61,22 +66,29 @@ def repair(home, installed, deployer, cluster):
     return {f"{one['name']} {one['field']}".replace(deployer.app, "APP") for one in settings}
 
 
+@cache
+def with_second_revision(home):
+    """A repair mends all apps, so each of them gets the revision before the first one."""
+    for deployer in home.deployers:
+        home.upgrade(deployer.forcing(), home.target, 2)
+    return home
+
+
 def test_talos_follows_the_owner_after_the_repair(journey, installed, deployer):
     """The owner has deployed the second revision before the repair, and deploys the third one after it."""
-    home = journey.of(deployer)
+    home = with_second_revision(journey.of(deployer))
     talos = home.target
-    home.upgrade(deployer.forcing(), talos, 2)
     kept = [line for line in home.differences_from_twin(deployer, talos, 2) if "until-2 " in line and "is None" not in line]
 
     deleted = repair(home, installed, deployer, talos)
 
-    assert deleted == STILL_IN_EFFECT[re.match("[a-z]+", deployer.name)[0]]
+    assert deleted == STILL_IN_EFFECT[deployer.name]
     assert bool(kept) == bool(deleted)
     assert home.upgrade(deployer, talos, 3) + home.differences_from_twin(deployer, talos, 3) == []
 
 
 def test_k3s_follows_the_owner_after_a_rollback_and_the_repair(journey, installed, deployer):
-    home = journey.of(deployer)
+    home = with_second_revision(journey.of(deployer))
     home.upgrade(deployer.forcing(), home.target, 2)
     home.target.wait_for_workloads(deployer.app)
     home.migrate(f"rollback app {deployer.app} -y --confirm {PLAN_NAME}")

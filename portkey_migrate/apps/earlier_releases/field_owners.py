@@ -114,7 +114,8 @@ class ManagedObject:
     def _keys_without_a_manager(self) -> set[Path]:
         if self.kind != "Secret" or _GIVEN_TO_HELM not in self._annotations:
             return set()
-        return {("f:data", f"f:{key}") for key in self.manifest.get("data") or ()} - _paths_of(self._entries)
+        keys: set[Path] = {("f:data", f"f:{key}") for key in self.manifest.get("data") or ()}
+        return keys - _paths_of(self._entries)
 
     @property
     def is_copy(self) -> bool:

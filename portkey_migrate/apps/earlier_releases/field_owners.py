@@ -14,8 +14,8 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Any
 
-from portkey_migrate.apps.earlier_releases.field_paths import ABSENT, as_fields, deletion, paths_in, places_of, starts_of, text_of, value_in
-from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, Path, entries_of
+from portkey_migrate.apps.earlier_releases.field_paths import ABSENT, deletion, places_of, starts_of, text_of, value_in
+from portkey_migrate.core.cluster.managed_fields import OUR_MANAGER, Path, as_fields, entries_of, paths_in
 from portkey_migrate.core.cluster.names import LAST_APPLIED, MADE_BY
 
 Manifest = Mapping[str, Any]

@@ -3,33 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from portkey_migrate.core.cluster.managed_fields import Path
 
 ABSENT = object()
-
-
-def paths_in(fields: Mapping[str, Any], front: Path = ()) -> Iterator[Path]:
-    """The paths of a `fieldsV1`. Its key `.` stands for a field that has further ones inside."""
-    for step, inner in fields.items():
-        if step == ".":
-            yield front
-        else:
-            yield from paths_in(inner, (*front, step)) if inner else [(*front, step)]
-
-
-def as_fields(paths: Iterable[Path]) -> dict[str, Any]:
-    """The `fieldsV1` with these paths."""
-    fields: dict[str, Any] = {}
-    for path in sorted(paths, key=len, reverse=True):
-        place = fields
-        for step in path:
-            place = place.setdefault(step, {})
-        if place:
-            place["."] = {}
-    return fields
 
 
 def starts_of(path: Path) -> list[Path]:

@@ -55,13 +55,13 @@ def returned_managers(live: Object, earlier: Iterable[Entry], withheld: Collecti
         had = _fields_in([present] if present else [])
         free = {path for path in _fields_in([entry]) - taken - had if not any(path[: len(front)] == front for front in withheld)}
         if given := {path for path in free if _exists(path, live)}:
-            entries[_identity(entry)] = {**(present or entry), "fieldsV1": _nested(had | given)}
+            entries[_identity(entry)] = {**(present or entry), "fieldsV1": as_fields(had | given)}
             has_changed = True
     if not has_changed:
         return None
     own = {"manager": OUR_MANAGER, "operation": "Update", "apiVersion": live["apiVersion"], "fieldsType": "FieldsV1"}
     keys = set(filter(_is_our_key, ours))
-    return [*entries.values(), *([{**own, "fieldsV1": _nested(keys)}] if keys else [])] or _NO_MANAGERS
+    return [*entries.values(), *([{**own, "fieldsV1": as_fields(keys)}] if keys else [])] or _NO_MANAGERS
 
 
 def _identity(entry: Entry) -> tuple[str, ...]:
@@ -77,22 +77,23 @@ def _is_our_key(path: Path) -> bool:
 def _fields_in(entries: Iterable[Entry]) -> set[Path]:
     fields: set[Path] = set()
     for entry in entries:
-        fields.update(_paths(entry.get("fieldsV1") or {}))
+        fields.update(paths_in(entry.get("fieldsV1") or {}))
     return fields
 
 
-def _paths(fields: Object, front: Path = ()) -> Iterator[Path]:
-    """The key `.` says that a map or an item is managed itself, besides the fields in it."""
+def paths_in(fields: Object, front: Path = ()) -> Iterator[Path]:
+    """The paths of a `fieldsV1`. The key `.` says that a map or an item is managed itself, besides the fields in it."""
     for key, inner in fields.items():
         if key == ".":
             yield front
         elif inner:
-            yield from _paths(inner, (*front, key))
+            yield from paths_in(inner, (*front, key))
         else:
             yield (*front, key)
 
 
-def _nested(paths: Collection[Path]) -> Object:
+def as_fields(paths: Iterable[Path]) -> dict[str, Any]:
+    """The `fieldsV1` with these paths."""
     fields: dict[str, Any] = {}
     for path in sorted(paths, reverse=True):  # a field comes before its parent
         inner = fields

@@ -6,7 +6,8 @@ from copy import deepcopy
 import pytest
 
 from portkey_migrate.apps.earlier_releases.field_owners import ManagedObject
-from portkey_migrate.apps.earlier_releases.field_paths import paths_in, text_of
+from portkey_migrate.apps.earlier_releases.field_paths import text_of
+from portkey_migrate.core.cluster.managed_fields import paths_in
 
 MADE_BY = {"portkey-migrate.io/made-by": "pm-1234-1"}
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"

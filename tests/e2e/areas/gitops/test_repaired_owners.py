@@ -11,6 +11,8 @@ from tests.e2e.operating import PLAN_NAME, install_wheel
 from tests.e2e.owned_home import Homes, selected_deployers
 from tests.e2e.site.network import run
 
+pytestmark = pytest.mark.for_releases
+
 RELEASE = "9ab15901"
 #: What the second revision lacks, by the objects that 0.4.0 copies with it.
 OF_THE_SECRET = {"login data.until-2"}

@@ -45,6 +45,10 @@ def volumes_can_change_machines(context: Context) -> CheckResult:
     if refusal := placement.why_cluster_refuses(relocation, context):
         return refusal
     results = placement.obstacles(relocation, context) or [*side_effects(relocation, context)]
+    starting = [result for result in results if result.verdict == "not-yet"]
+    if starting and len(starting) == len(results):
+        return starting[0]
+    results = [result for result in results if result not in starting]
     return worst_of(results, ok(f"{listed(relocation.machines)} can take the volumes and their Pods", cluster=relocation.side))
 
 

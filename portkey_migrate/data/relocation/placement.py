@@ -18,7 +18,7 @@ from portkey_migrate.core.hints import FileEdit, Fix, Fixes, arguments
 from portkey_migrate.core.model import CLUSTERS, Ref, unflatten, value_at
 from portkey_migrate.core.model.inventory import BY_POLICY
 from portkey_migrate.core.model.relocation import LocalVolume, Relocation
-from portkey_migrate.core.model.results import CheckResult, block
+from portkey_migrate.core.model.results import CheckResult, block, not_yet
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.relocation.discovery import machines_of_workload, mounting_workloads, relocations_of_task, users_of, volumes_left_behind
 from portkey_migrate.data.relocation.obstacles import OneCluster, repel_each_other, why_pod_stays, why_spec_stays, why_volume_stays
@@ -166,7 +166,7 @@ def _of_pods(relocation: Relocation, context: Context) -> Iterator[CheckResult]:
 
 
 def _while_not_ready(relocation: Relocation, pod: Object, context: Context) -> CheckResult:
-    """After a drain, the Pod waits for the node that has its volume."""
+    """After a drain, the Pod waits for the node that has its volume. Any other one may be starting, as it does after the commit of its app."""
     namespace = pod["metadata"]["namespace"]
     mounted = (volume for volume in relocation.volumes if volume.namespace == namespace and volume.claim in claims_of(pod))
     consequence = f", so Pod {name_of(pod)} cannot start. The app has to run when its volumes are copied"
@@ -174,7 +174,7 @@ def _while_not_ready(relocation: Relocation, pod: Object, context: Context) -> C
         return refusal
     look = KUBECTL.line(context, relocation.side, namespace, "describe", "pod", pod["metadata"]["name"])
     what = f"Pod {name_of(pod)} is not ready, so its start on {_machine_of(relocation, pod)} could not be verified"
-    return block(what, Fix(to_copy=look), cluster=relocation.side)
+    return not_yet(what, Ref(relocation.side, "Pod", namespace, ""), "Pods to be ready", cluster=relocation.side).changed(fix=Fix(to_copy=look))
 
 
 def _of_neighbours(relocation: Relocation, context: Context) -> Iterator[CheckResult]:

@@ -176,6 +176,12 @@ def test_each_obstacle_is_refused_before_anything_changes(owner, obstacle):
     assert owner.operator.states()["task/on-k3s"] == "todo"
 
 
+def test_pod_that_is_just_restarting_is_awaited(owner):
+    owner.change_container(K3S, args=["again"])
+    owner.expect(0, f"{ADVANCE} -y")
+    assert_runs_with_all_writes(owner, NEW)
+
+
 def test_printed_remedy_unties_the_app(owner):
     tie_to_old_machine(owner)
     owner.operator.wait(90)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from itertools import chain
 from typing import Any, ClassVar
 
 from portkey_migrate.apps.network.network_policies import namespace_keys
 from portkey_migrate.apps.network.route_addresses import GATEWAY, readable
 from portkey_migrate.apps.objects.metadata import carried_metadata
+from portkey_migrate.apps.secrets.helm_revisions import other_revisions_on_talos
 from portkey_migrate.apps.storage.helper_pods import with_claims
 from portkey_migrate.apps.workloads.pod_security import ENFORCE, needs_privileged
 from portkey_migrate.core.checks import check
@@ -174,11 +176,12 @@ _REPEAT_AFTER = 1.0
 
 @check(scenario="namespace-taken", reads=("target",), sources="facts/kubernetes#deleted-namespaces")
 def app_is_not_on_the_target(context: Context) -> CheckResult:
-    """The target has no workload, claim or route with the name of one of the app. Others can run in its namespaces."""
+    """The target has no workload, claim, route or Helm revision with the name of one of the app. Others can run in its namespaces."""
     inventory = inventory_of(context)
     if inventory.installed:
         return skip("the app is installed on the target", cluster="target")
-    return first_problem((_has_room(context, namespace) for namespace in inventory.namespaces), none=skip("the app has no workload"))
+    rooms = (_has_room(context, namespace) for namespace in inventory.namespaces)
+    return first_problem(chain(rooms, other_revisions_on_talos(context)), none=skip("the app has no workload"))
 
 
 def _has_room(context: Context, namespace: str) -> CheckResult:

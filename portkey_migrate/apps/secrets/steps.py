@@ -20,6 +20,8 @@ from portkey_migrate.core.model.results import CheckResult, block, ok
 from portkey_migrate.core.steps import OnRollback, Retry, Sharing, Step
 from portkey_migrate.systems.kube.ownership import COPY_ANNOTATIONS
 
+_HELM_REVISION = "helm.sh/release.v1"
+
 
 class _OfSecret(Step):
     namespace: str
@@ -84,9 +86,10 @@ class CopySecret(_OfSecret):
         return () if MARK_FIELD in (change.after or ()) else super().rollback(change, context)
 
     def delete_to_send(self, undo: Change, observed: Observation) -> Change:
-        """A controller can have changed the values and removed our annotation. The uid still tells that the Secret is ours."""
-        has_controller = observed.object is not None and writers.writer_of(observed.object) is not writers.BY_HAND
-        return replace(undo, before={}, sent_only=identifying_fields(undo)) if has_controller else undo
+        """A controller or Helm can have changed the values and removed our annotation. The uid still tells that the Secret is ours."""
+        found = observed.object
+        is_rewritten = found is not None and (found.get("type") == _HELM_REVISION or writers.writer_of(found) is not writers.BY_HAND)
+        return replace(undo, before={}, sent_only=identifying_fields(undo)) if is_rewritten else undo
 
 
 class CopyLabelledSecret(CopySecret):

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from portkey_migrate.commands.report.drawing import words
+from portkey_migrate.commands.report.drawing.fixes import with_commands
 from portkey_migrate.commands.report.drawing.pages import Block, Column, Line, Table
 from portkey_migrate.core.groups import grouped
 from portkey_migrate.core.text import duration
@@ -74,7 +75,9 @@ class Ending(NamedTuple):
             out.append(Line("All that is removed, and all that stays: migrate finish --dry-run -o wide"))
         if self.address:
             out.append(Line(f"Talos {'has taken' if is_over else 'takes'} over {self.address}, the address of K3s' API. Its own address stays."))
-        return [*out, *(Line(f"Warning: {warning}.") for warning in self.warnings)]
+        for warning in self.warnings:
+            out += with_commands(Line(f"Warning: {warning}."))
+        return out
 
     def _summary(self, ended: datetime) -> list[Block]:
         rows = tuple((app.name, app.state, app.method, duration(app.down_seconds) if app.down_seconds else "none") for app in self.apps)

@@ -28,7 +28,7 @@ from portkey_migrate.core.model.talos_settings import taken_over_address
 from portkey_migrate.core.model.tasks import FINISH, FINISH_TASK, ROLLING, CopiedObjects
 from portkey_migrate.core.text import listed
 from portkey_migrate.data.copy.store import CLAIM
-from portkey_migrate.data.relocation.ending import OLD_FOLDER, directories_that_stay
+from portkey_migrate.data.relocation.ending import OLD_FOLDER, directories_that_stay, removal_of
 from portkey_migrate.data.volumes.ceph import Blocklist
 from portkey_migrate.data.volumes.retention import RestorePolicy
 from portkey_migrate.journal import file, outages, state_files
@@ -62,7 +62,7 @@ _KINDS = {
     LABEL: "label of a namespace",
     EMPTY_NAMESPACE: "Namespace of a stand-in",
     KEPT_FILES: "replaced files",
-    OLD_FOLDER: "old folder of a volume that has changed its machine",
+    OLD_FOLDER: "old directory of a PVC that has changed its node",
     CLAIM: "claim with replaced files",
     RestorePolicy.kind: "the policy Retain of a volume",
     **dict.fromkeys(DISKS, "disk of K3s"),
@@ -213,7 +213,8 @@ class Finisher:
         apps = self._apps()
         machines = tuple(name for name in self.plan.nodes if self.subjects.recorded_method(self.subjects.find(f"node/{name}")))
         stays = tuple(dict.fromkeys(self._what_stays(changes, context)))
-        warnings = (*self._broken(apps), *single_copies(context), *left_behind(context), *_exposed_files(changes, context))
+        directories = (directory.warning for directory in directories_that_stay(context))
+        warnings = (*self._broken(apps), *single_copies(context), *left_behind(context), *_exposed_files(changes, context), *directories)
         losses = tuple(losses_of(changes))
         rollbacks = tuple(self._possible_rollbacks(apps, machines))
         return Ending(self.plan.name, tuple(map(self._summary, apps)), machines, tuple(removed), stays, address, warnings, losses, rollbacks)
@@ -294,7 +295,8 @@ class Finisher:
             yield from (Listed(_K3S, "old volume, unless its disk was erased" if machines else "old volume", name) for name in volumes)
         kept = (ref for ref in kept_files(context) if ref not in changes and (ref.system == "target" or not machines))
         yield from (Listed(_PLACES[ref.system], _KINDS[KEPT_FILES], _name(ref)) for ref in kept)
-        yield from (Listed(_PLACES[side], "directory of a volume that has changed its node", text) for side, text in directories_that_stay(context))
+        directories = directories_that_stay(context)
+        yield from (Listed(_PLACES[found.side], "directory of a volume that has changed its node", found.description) for found in directories)
         yield from (Listed(_K3S, _KINDS[CLAIM], _name(ref)) for ref in stores(context, "source"))
         yield from (Listed(_TALOS, "retained volume", ref.name) for ref, can_get_it in retained_volumes(context).items() if not can_get_it)
         for machine in (machine for machine in machines if isinstance(machine, NodeInventory) and not machine.volume):
@@ -318,4 +320,6 @@ def _what(ref: Ref) -> str:
 
 
 def _name(ref: Ref) -> str:
-    return "/".join(filter(None, (ref.namespace, ref.name)))
+    """The name of an old directory ends with the volume that the app uses now, which stays."""
+    name = removal_of(ref).own_claim if ref.kind == OLD_FOLDER else ref.name
+    return "/".join(filter(None, (ref.namespace, name)))

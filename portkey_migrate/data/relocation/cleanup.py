@@ -168,13 +168,13 @@ class RemoveFolder(_OfOwnVolume):
             return ok("there is no directory to remove" if change.is_noop else "the directory is removed")
         place = place_of(seen.object)
         if why := self.why_it_stays(context):
-            return warn(f"The directory {path_on_node(place)} stays, because {why}", self._deletion(seen.object, context), **{LEFTOVER: place})
+            return warn(f"The directory {path_on_node(place)} stays, because {why}", self.deletion(seen.object, context), **{LEFTOVER: place})
         if context.seconds_since(f"ending:{self.batch}") > _TO_BE_REMOVED:
             return warn(f"The provisioner has not removed the directory {path_on_node(place)}, which PV {change.ref.name} names", **{LEFTOVER: place})
         what = f"the directory on {place.partition(':')[0]} is being removed"
         return not_yet(what, replace(change.ref, name=""), "the provisioner", **{RETRY_AFTER: 5.0})
 
-    def _deletion(self, own: Object, context: Context) -> list[Fix]:
+    def deletion(self, own: Object, context: Context) -> list[Fix]:
         """The command with which the owner removes the directory. Without its node, only the PersistentVolume is left."""
         name = own["metadata"]["name"]
         if self._user(own, context):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from portkey_migrate.core.cluster.context import Context
 from portkey_migrate.core.model import Ref
@@ -25,14 +26,30 @@ def left_by_relocations(context: Context) -> Iterator[Ref]:
             yield Ref(old.relocation.side, OLD_FOLDER, old.claim.namespace, f"{old.claim.name}/{old.volume.name}")
 
 
-def directories_that_stay(context: Context) -> Iterator[tuple[str, str]]:
-    """The cluster of each directory that `finish` keeps, with a description. A new one stays if a rollback has gone without its files."""
+@dataclass(frozen=True)
+class KeptDirectory:
+    """A directory that `finish` does not delete."""
+
+    side: str
+    description: str
+    deletion: str  # a command; "": another volume uses it
+
+    @property
+    def warning(self) -> str:
+        advice = f". If you do not need it, delete it: `{self.deletion}`" if self.deletion else ""
+        return f"A directory stays, {self.description}{advice}"
+
+
+def directories_that_stay(context: Context) -> Iterator[KeptDirectory]:
+    """A new one stays if a rollback has gone without its files."""
     spare = _spare_volumes(context)
     for old in _old_folders(context):
         for folder, why in ((old, _why_it_stays(old, spare, context)), (old.other, "no PVC uses it, and it may be the last copy")):
-            own = RemoveFolder.of(folder).ref(context)
+            removal = RemoveFolder.of(folder)
+            own = removal.ref(context)
             if why and own not in spare and (volume := context.get(own).object) is not None:
-                yield own.system, f"PV {own.name} for {path_on_node(place_of(volume))}: {why}"
+                command = "".join(fix.to_copy for fix in removal.deletion(volume, context))
+                yield KeptDirectory(own.system, f"PV {own.name} for {path_on_node(place_of(volume))}: {why}", command)
 
 
 def _old_folders(context: Context) -> Iterator[Folder]:

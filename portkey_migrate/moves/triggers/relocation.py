@@ -99,7 +99,7 @@ class ReturnVolumes(_OfRelocation):
             f"Expected downtime: {downtimes_of(self.subjects, self.subject.id).rollback}.",
             "Connections do not wait, so requests fail meanwhile.",
             f"The files of {listed([volume.claim for volume in relocation.volumes])} are copied into new directories on {machines}.",
-            "The old directories stay as they are.",
+            f"When the app runs there, its directories on {listed(relocation.origins)} are deleted. Those from before the task stay.",
         ]
 
     def _losses(self) -> list[str]:

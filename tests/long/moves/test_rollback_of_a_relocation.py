@@ -346,7 +346,9 @@ def test_finish_keeps_and_names_an_old_directory_that_is_needed(on_talos, deed, 
     owner.expect(0, "advance task on-talos -y")
     deed(owner, volume)
     owner.operator.wait(90)
-    assert reason in finish(owner)
+    said = finish(owner)
+    assert reason in said.partition("Warning: A directory stays")[2]
+    assert ("patch pv" in said) == ("last copy" in reason)
     assert (place(volume) in directories(owner), outdated in directories(owner)) == (True, False)
 
 

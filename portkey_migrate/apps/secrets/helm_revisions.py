@@ -32,6 +32,8 @@ class _Revision:
 def other_revisions_on_talos(context: Context) -> Iterator[CheckResult]:
     """One result for each release of the app that has any. They block if a revision of K3s cannot be copied because of them."""
     for revisions in _releases(context):
+        if not context.exists(Ref("target", "Namespace", "", revisions[0].namespace)):
+            continue
         if any(context.migration.other_users(revision.ref("target")) for revision in revisions):
             continue
         differing = [revision for revision in revisions if _differs(revision, context)]

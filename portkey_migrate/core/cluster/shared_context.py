@@ -23,6 +23,7 @@ _CLUSTERS = ("source", "target")
 OBJECTS_OF = "objects of the {}"
 _NOT_LISTED = ("Operation", "Drain", "Relay", "Template", "ClaimUsers", "VolumePlace", "Ownership")  # parts of other objects
 _TOO_LARGE_TO_LIST = ("CustomResourceDefinition",)  # the schemas of an operator have megabytes
+_HELM_REVISION = "sh.helm.release."  # starts the names of the Secrets that lists leave out
 
 
 @dataclass
@@ -40,8 +41,8 @@ class SharedContext(Context):
     def get(self, ref: Ref) -> Observation:
         if ref.system not in _CLUSTERS or ref.kind in _NOT_LISTED:
             return super().get(ref)
-        if ref.kind in _TOO_LARGE_TO_LIST:
-            return self.remembered(f"{ref.system} {ref.kind} named {ref.name}", partial(super().get, ref))
+        if ref.kind in _TOO_LARGE_TO_LIST or (ref.kind == "Secret" and ref.name.startswith(_HELM_REVISION)):
+            return self.remembered(f"{ref.system} {ref.kind} named {ref.namespace}/{ref.name}", partial(super().get, ref))
         try:
             objects = self.list(ref.system, ref.kind, ref.namespace)
         except Unreachable as error:

@@ -8,6 +8,7 @@ import pytest
 from portkey_migrate.core.cluster.names import LAST_APPLIED
 from tests.long.moves.owner import K3S, TALOS, owner_of
 from tests.long.moves.plans import attic_with_a_copy
+from tests.support.manifests import of_release
 
 pytestmark = pytest.mark.world("fork")
 
@@ -94,3 +95,26 @@ def test_rollback_gives_k3s_its_managers_back_and_the_manifest_of_a_carried_secr
     secret = owner.get(K3S, "Secret", "database")
     assert secret["data"] == {"password": encoded("newer")}
     assert json.loads(secret["metadata"]["annotations"][LAST_APPLIED]) == json.loads(applied("newer"))
+
+
+def write_revision(owner, side, number, content):
+    name = f"sh.helm.release.v1.notes.v{number}"
+    owner.create(side, "Secret", name, type="helm.sh/release.v1", data={"release": encoded(content)})
+    owner.patch(side, "Secret", name, metadata={"labels": {"owner": "helm", "name": "notes", "version": str(number)}})
+    return name
+
+
+def test_rollback_passes_a_helm_upgrade_on_talos_and_the_next_preflight_names_its_revision(owner):
+    owner.patch(K3S, "Deployment", "notes", metadata=of_release("notes", "notes"))
+    first = write_revision(owner, K3S, 1, "deployed")
+    owner.expect(0, "advance app notes --to protected -y")
+    owner.patch(TALOS, "Secret", first, data={"release": encoded("superseded")}, metadata={"annotations": None})
+    second = write_revision(owner, TALOS, 2, "deployed on Talos")
+
+    owner.expect(0, "rollback app notes --to planned -y")
+
+    assert "Helm release notes that K3s lacks: 2" in owner.expect(0, "preflight app notes")
+    write_revision(owner, K3S, 2, "deployed on K3s")
+    assert f"delete secret {second}" in owner.expect(3, "preflight app notes")
+    owner.delete(TALOS, "Secret", second)
+    owner.expect(0, "advance app notes --to prepared -y")

@@ -29,4 +29,4 @@ def test_app_moves_again_after_upgrades_on_both_clusters(tmp_path_factory, insta
         assert (before["verdict"], after["verdict"]) == ("warn", "block")
         assert paste(home, after["fix"][after["fix"].index("kubectl") :]) == 0
         home.do(f"advance app {helm.app} --to committed -y")
-        assert home.upgrade(helm, home.target, 4) == []
+        assert home.upgrade(helm, home.target, 2) == []

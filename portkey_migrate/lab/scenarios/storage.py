@@ -44,6 +44,8 @@ def claim_not_bound(world: Simulation, app: str) -> None:
 
     The source's claim has lost its volume. The running Pod still has it mounted, but a new Pod would not get it.
     """
+    of_another_claim = {"persistentVolumeReclaimPolicy": "Retain", "claimRef": {"uid": "of-another-claim"}}  # else it is bound again at once
+    patch_all(world, "source", volumes(world, "source", app), {"spec": of_another_claim})
     patch_all(world, "source", claims(world, "source", app), {"status": {"phase": "Lost"}})
 
 

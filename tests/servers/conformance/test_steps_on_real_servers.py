@@ -55,6 +55,7 @@ LEFT_OUT = frozenset({"pause-sync", "staged-sync", "resume-sync", "sync-source",
 LEFT_OUT |= {"keep-connections"}  # it changes nothing on a cluster without Cilium
 LEFT_OUT |= {"placeholder", "end-placeholder"}  # they are for real kubelets, and the second takes the first back
 LEFT_OUT |= {"local-images", "own-images"}  # the same holds for these, which tests/e2e/areas/arrival/test_registry.py runs
+LEFT_OUT |= {"record-managers", "return-fields"}  # they have no undo; tests/e2e/areas/gitops/test_owners.py runs them with real deployers
 #: Objects that follow from others, and objects that a controller creates in each namespace.
 DERIVED = frozenset({"Event", "Pod", "ReplicaSet", "Lease", "EndpointSlice", "Endpoints"})
 DEFAULT_OBJECTS = frozenset({("ConfigMap", "kube-root-ca.crt"), ("ServiceAccount", "default")})
